@@ -99,7 +99,7 @@ def restarts() -> Iterator[Row]:
 
 
 def hashes() -> Iterator[Row]:
-    """Verify a large database, which all members hash for that."""
+    """Verify a large database."""
     with _new_plane() as plane:
         _put(plane, "kept", LARGE_MIB)
         plane.lab.each(lambda node: node.run(f"sync {DATABASE} && dd if={DATABASE} iflag=nocache count=0"))
@@ -195,7 +195,7 @@ def _fragment(plane: Plane) -> None:
 
 def _fill_page_cache(plane: Plane) -> None:
     """Let the members read their new data once, so that the pause of that first read is not measured again."""
-    plane.run("verify", "--check", "cluster.hash")
+    plane.lab.each(lambda node: node.run(f"{kubeadm.CLIENT.etcdctl} --command-timeout=60s endpoint hashkv", timeout=90))
 
 
 def _upgrade_by_hand(plane: Plane) -> list[float]:

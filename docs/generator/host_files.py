@@ -13,14 +13,16 @@ from nornir_etcd.apply.data.diversion import TABLE
 from nornir_etcd.apply.locks import host_lock
 from nornir_etcd.apply.nodes.marker import MARKER
 from nornir_etcd.apply.temporary_etcd.host_scripts import MEMORY_FOLDER_PREFIX
+from nornir_etcd.backups.catalogue import night_path
 from nornir_etcd.deployment.modes.systemd import ETCD_BINARY
 from nornir_etcd.deployment.runtimes.base import TRIAL_PREFIX
 from nornir_etcd.deployment.runtimes.systemd import RELEASES_FOLDER
+from nornir_etcd.engine import nights
 from nornir_etcd.images.programs import KEPT_DAYS
 from nornir_etcd.model import paths
 from nornir_etcd.model.backup_manifest import Backup
 from nornir_etcd.model.node import CORDON_ANNOTATION
-from nornir_etcd.model.own_keys import DIAGNOSE_KEY, LOCK_KEY
+from nornir_etcd.model.own_keys import DIAGNOSE_KEY, LOCK_KEY, RESTARTING_KEY
 from nornir_etcd.signers.store import BUNDLE, TRUST
 from nornir_etcd.ssh import upload
 from nornir_etcd.ssh.push import STAGED_PREFIX
@@ -197,6 +199,11 @@ def _other() -> list[tuple[str, str, str]]:
             "when the run ends, the hold is released, or its lease expires",
         ),
         (
+            f"the key {code(RESTARTING_KEY.decode())} in etcd",
+            "The members that a run is restarting, so that `verify` does not take them for an outage.",
+            "with that run's lock",
+        ),
+        (
             f"the key {code(DIAGNOSE_KEY.decode())} in etcd",
             "The load of `diagnose --write`.",
             "when the run ends, or its lease expires",
@@ -230,12 +237,15 @@ def _controller() -> dict[str, str]:
         backup.archive(encrypted=False): "A backup. If it is encrypted, its name ends in `.age`.",
         backup.manifest: "Its manifest. A backup without one is incomplete.",
         backup.proof: "The result of its last successful test restore.",
+        backup.failure: "The last error with which it could not be restored.",
+        night_path(backup.cluster): "The record of the last run of `nightly`, for `verify`.",
     }
     return {
         codes(["config.yaml", "inventory/"]): "Nornir's configuration and your hosts. `init` and `adopt` write them.",
         codes(["templates/", "runbooks/", "notebooks/", "schedule/"]): "Files for you to change. `init` writes them.",
         code("known_hosts"): "The SSH keys of the hosts, from `hosts trust` or `adopt`.",
-        code("nornir.log"): "The log.",
+        code("nornir.log"): "The log. It is left out if it may not be written.",
+        code(f"{nights.FOLDER}/"): "A copy of each cluster's record of `nightly`, in case the store fails.",
         code(".gitignore"): "Keeps keys and backups out of Git. Their folders have one too.",
         code(f"{certs}/"): "`generate_certs_dir`. Its mode must be 0700, and that of its keys 0600.",
         codes([f"{certs}/ca.pem", "ca-key.pem"]): "The cluster's CA. `ca.crt` and `ca.key` are read too.",

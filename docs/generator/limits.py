@@ -58,10 +58,6 @@ The kubelet has its own limit. With the template's `startupProbe`, which has kub
 has not read its database after about 4 minutes. For 8 GiB, the disk must read 36 MB/s: on a slower one, raise
 `failureThreshold` in `templates/etcd.yaml.j2`. The template's systemd unit has no such limit. In another tool's unit,
 check `TimeoutStartSec`.
-
-`verify` and most commands that change a cluster let all members hash their databases at once, and
-[clients wait meanwhile](../project/performance.md#hashes-and-rehearsals). That takes longer if the database is not in
-the page cache. `--skip cluster.hash` does not prevent it, because other checks use the answer too.
 """
 HEADER: Final = ("what", "limit")
 
@@ -129,7 +125,7 @@ def _times() -> dict[str, str]:
         "receiving a member's snapshot": "`etcd_snapshot_timeout` without progress, and on average at least "
         f"{rpc.MIN_SNAPSHOT_BYTES_PER_SECOND // 1000} kB/s",
         "sending a snapshot for a test restore": "`etcd_snapshot_timeout` for every 4 MiB",
-        "a backup's hash; each step of a test restore": "`etcd_snapshot_timeout` and time by size",
+        "each step of a test restore": "`etcd_snapshot_timeout` and time by size",
         "a started member's first answer": "`etcd_health_timeout` and time by size; both start again while it receives "
         "the leader's database",
         "the promotion of a learner": "`etcd_health_timeout` and time by size",
@@ -141,7 +137,8 @@ def _times() -> dict[str, str]:
         "etcd's restore tool, in `restore` and `recover`": f"{restore_data.TOOL_SECONDS} s and "
         f"{restore_data.TOOL_PASSES} times the time by size",
         "counting the restored keys": f"{restore.COUNT_TIMEOUT_SECONDS:.0f} s and time by size",
-        "a member's hash": "`etcd_timeout` and time by size",
+        "a member's restart, until `verify` takes it for an outage": "`etcd_start_timeout`, `etcd_health_timeout` and "
+        "time by size",
         "a compaction or defragmentation": "`etcd_maintenance_timeout` and time by size",
         "`--purge`": f"{PURGE_DEADLINE_SECONDS:.0f} s and time by size",
     }

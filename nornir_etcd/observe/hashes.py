@@ -31,8 +31,11 @@ from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.ssh.tunnel import existing_tunnel
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown, read_or_unknown
 
-MAX_SCANNED_BYTES = 8 * 2**20
-"""The bytes in use up to which a member is asked to scan its database. docs/project/performance.md has the pauses."""
+MAX_SCANNED_BYTES = 2**20
+"""The bytes in use up to which a member is asked to scan its database.
+
+Without the page cache, it reads one page at a time, and writes wait about 25 ms for each MiB (benchmarks/reading.py).
+"""
 MAX_COMPACTION_AGE_SECONDS = 3600
 """The time after a compaction for which its hashes count. An API server compacts every five minutes."""
 MAX_HASH_REPEATS = 2

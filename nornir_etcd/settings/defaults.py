@@ -200,8 +200,8 @@ class Settings(BaseModel):
     """To restart a static Pod, its manifest is taken out and put back. This is the time between the end of the
     container and putting it back. 0: replace the manifest in place, which takes twice as long."""
     etcd_snapshot_timeout: Seconds = 600
-    """Seconds for which the transfer of a snapshot may stall. Work that shows no progress, such as hashing the keys or
-    a step of a test restore, gets this time and 200 s more for each GB of the database."""
+    """Seconds for which the transfer of a snapshot may stall. Work that shows no progress, such as a step of a test
+    restore, gets this time and 200 s more for each GB of the database."""
     etcd_maintenance_timeout: Seconds = 600
     """Seconds to wait until a member has compacted or defragmented its database. Time for its size is added."""
     etcd_divert_clients: Literal["auto", "always", "never"] = "auto"

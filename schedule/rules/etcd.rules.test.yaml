@@ -869,6 +869,50 @@ tests:
         alertname: nornirEtcdRunAborted
         exp_alerts: []
 
+  - name: a failed night, whose result the hourly job keeps; a good night, and no further one
+    interval: 1h
+    input_series:
+      - series: 'nornir_etcd_run_info{cluster="blue",runbook="nightly"}'
+        values: '1 stale'
+      - series: 'nornir_etcd_run_success{cluster="blue"}'
+        values: '0 1x30'
+      - series: 'nornir_etcd_run_timestamp_seconds{cluster="blue"}'
+        values: '0+3600x30'
+      - series: 'nornir_etcd_run_success{cluster="blue",runbook="nightly"}'
+        values: '_ 0x22 1x7'
+      - series: 'nornir_etcd_run_timestamp_seconds{cluster="blue",runbook="nightly"}'
+        values: '_ 0x22 86400x7'
+      - series: 'nornir_etcd_run_timestamp_seconds{cluster="green",runbook="nightly"}'
+        values: '0x30'
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: nornirEtcdNightlyFailed
+        exp_alerts: &failed-night
+          - exp_labels: {cluster: blue, severity: critical}
+            exp_annotations:
+              summary: The nightly job of an etcd cluster has failed.
+              description: 'etcd cluster blue: the backup, its test restore, the maintenance or a renewal has failed.'
+              runbook: nornir-etcd report show last-nightly.json has the error. Remove its cause, and start the job again.
+      - eval_time: 23h
+        alertname: nornirEtcdNightlyFailed
+        exp_alerts: *failed-night
+      - eval_time: 25h
+        alertname: nornirEtcdNightlyFailed
+        exp_alerts: []
+      - eval_time: 25h
+        alertname: nornirEtcdNightlyMissing
+        exp_alerts: []
+      - eval_time: 27h
+        alertname: nornirEtcdNightlyMissing
+        exp_alerts:
+          - exp_labels: {cluster: green, severity: warning}
+            exp_annotations:
+              summary: The nightly job of an etcd cluster has not run for more than a day.
+              description: 'etcd cluster green: its last run ended 1d 3h 0m 0s ago.'
+              runbook: >-
+                Check journalctl -u nornir-etcd-nightly and systemctl list-timers. If you have removed the job, delete
+                its .prom file.
+
   - name: checks that could not run twice; once; critical findings
     interval: 1m
     input_series:

@@ -79,7 +79,9 @@ def test_it_does_what_is_due_in_order_and_changes_an_unwell_cluster_only_to_heal
     assert min(days_left(urgent)) > 1500
 
 
-def test_without_a_backup_nothing_is_changed_and_a_full_database_is_not_proven(fresh_lab: Lab, tmp_path: Path) -> None:
+def test_without_a_backup_nothing_is_changed_and_a_full_database_is_tested_after_its_repair(
+    fresh_lab: Lab, tmp_path: Path
+) -> None:
     workspace = deployed(fresh_lab, tmp_path, **NIGHTLY_QUOTA)
     fragment(fresh_lab)
     (tmp_path / "file").touch()
@@ -88,8 +90,11 @@ def test_without_a_backup_nothing_is_changed_and_a_full_database_is_not_proven(f
     assert min(sizes(fresh_lab)) > 8 * MIB
     fill(fresh_lab)
     run = workspace.run("nightly")
-    assert (run.code, in_order(run)) == (0, ["save-backup", "compact", "defragment", "disarm-nospace"]), run.out
-    assert Mentions("no test restore", "full") in run.out.splitlines()
+    assert (run.code, in_order(run)) == (
+        0,
+        ["save-backup", "compact", "defragment", "disarm-nospace", "prove-backup"],
+    ), run.out
+    assert run.findings("backup.proven", "ok")
 
 
 def test_it_is_completed_under_a_writer_if_it_is_killed_at_every_boundary(fresh_lab: Lab, tmp_path: Path) -> None:

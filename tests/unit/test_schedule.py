@@ -302,7 +302,8 @@ def test_the_rules_name_codes_that_there_are() -> None:
 def test_a_report_makes_every_alert_of_ours_fire(runbook: str, tmp_path: Path) -> None:
     (group,) = (group for group in loaded(RULES)["groups"] if group["name"] == "nornir-etcd")
     alerts = {rule["alert"] for rule in group["rules"] if "record" not in rule}
-    alerts -= {"nornirEtcdNeverVerified", "nornirEtcdRunAborted"}
+    alerts -= {"nornirEtcdNeverVerified", "nornirEtcdRunAborted", "nornirEtcdNightlyMissing"}
+    alerts.remove("nornirEtcdNightlyFailed" if runbook == "verify" else "nornirEtcdVerificationFailed")
     code, said = fired(to_prometheus(broken().model_copy(update={"runbook": runbook})), alerts, tmp_path)
     assert code == 0, said
 

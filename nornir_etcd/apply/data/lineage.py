@@ -6,6 +6,7 @@ It also samples the keys that a new backup records for the next such check.
 from __future__ import annotations
 
 import hashlib
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from nornir_etcd.apply.data.database import DatabaseStream
@@ -34,7 +35,11 @@ def read_key_sample(client: MultiEndpointEtcd3Client, *, revision: int, timeout:
     Raises:
         EtcdError: the read failed; EtcdRefused if the revision is compacted.
     """
-    first = call_etcd(client, "KV/Range", timeout, **ALL_KEYS, revision=revision, limit=SAMPLE_KEYS, keys_only=True)
+    read = partial(call_etcd, client, "KV/Range", timeout, revision=revision, limit=SAMPLE_KEYS, keys_only=True)
+    # etcd counts all keys of a range while writes wait, so this first tries without the Pods and Events of Kubernetes.
+    first = read(key=b"\0", range_end=b"/registry/d")
+    if not first.more:
+        first = read(**ALL_KEYS)
     namespace = call_etcd(client, "KV/Range", timeout, key=KUBE_SYSTEM, revision=revision)
     return KeySample(
         first=tuple(_key_mark(key, key.key) for key in first.kvs),

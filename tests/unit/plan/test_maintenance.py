@@ -15,6 +15,7 @@ from nornir_etcd.etcd.answers import Alarm, HashKv, MemberInfo
 from nornir_etcd.model.observation import Process, Volume
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.data import space
 from nornir_etcd.plan.data.backup_reason import OwnBackups
 from nornir_etcd.plan.data.maintenance import Maintenance, step_refusal
 from nornir_etcd.plan.members.leaders import Leaders, balance_leaders
@@ -250,3 +251,17 @@ def test_the_alarm_stays_while_a_quota_is_unknown() -> None:
     refused = Refused("database.unknown_quota", "master-3", "/metrics")
     assert planned(world).refusals == (refused,)
     assert step_refusal(disarm, cluster_state(world.cluster, world.seen), desired(world)) == refused
+
+
+@pytest.mark.parametrize(
+    ("percent", "in_use", "members", "restarts"),
+    [(94, 10, 3, False), (96, 10, 3, True), (96, 90, 3, True), (97, 96, 3, False), (96, 10, 2, False)],
+)
+def test_an_old_release_is_restarted_unasked_only_if_that_averts_a_full_database(percent, in_use, members, restarts):
+    world = deployed(members)
+    for member in world.cluster.members:
+        sizes = {"db_size": QUOTA * MIB * percent // 100, "db_size_in_use": QUOTA * MIB * in_use // 100}
+        status(world, member.name, version="3.5.16", **sizes)
+    state = cluster_state(world.cluster, world.seen)
+    member = state.members[0]
+    assert (space.is_fragmented(member, member.status) and space.justifies_restart(member, state)) == restarts
