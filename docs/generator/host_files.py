@@ -238,6 +238,7 @@ def _controller() -> dict[str, str]:
         backup.manifest: "Its manifest. A backup without one is incomplete.",
         backup.proof: "The result of its last successful test restore.",
         backup.failure: "The last error with which it could not be restored.",
+        backup.order: "The older backups that have later dates, if a clock was wrong.",
         night_path(backup.cluster): "The record of the last run of `nightly`, for `verify`.",
     }
     return {

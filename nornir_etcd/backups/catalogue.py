@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Reversible
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from datetime import datetime, timezone
 from typing import TypeVar
@@ -16,6 +16,7 @@ from nornir_etcd.model.backup_manifest import (
     NEWEST,
     Backup,
     BackupManifest,
+    MisdatedBackups,
     RestoreTestFailure,
     RestoreTestResult,
     normalise_text_file,
@@ -40,21 +41,32 @@ def list_complete_backups(store: Store, cluster: str) -> tuple[Backup, ...]:
     return _complete_backups(cluster, store.names(cluster))
 
 
-def read_saved_order(store: Store, cluster: str) -> dict[Backup, BackupManifest | None]:
-    """Return a cluster's complete backups in the order in which they were saved, each with its manifest if it is sound.
+def read_saved_order(store: Store, cluster: str) -> tuple[Backup, ...]:
+    """Return a cluster's complete backups in the order in which they were saved. Usually, this only lists their folder.
 
     Raises:
         BackupError: the store does not work.
     """
-    complete = list_complete_backups(store, cluster)
-    manifests = {}
-    for backup in complete:
-        with suppress(BackupDamaged):  # `backup check` reports a damaged manifest.
-            manifests[backup] = read_backup_manifest(store, backup)
-    return {backup: manifests.get(backup) for backup in in_saved_order(complete, manifests, datetime.now(timezone.utc))}
+    names = store.names(cluster)
+    complete = _complete_backups(cluster, names)
+    now = datetime.now(timezone.utc)
+    with_record = (backup for backup in complete if f"{backup.id}.order" in names)
+    misdated = {
+        backup: record.ids for backup in with_record if (record := read_record(store, backup.order, MisdatedBackups))
+    }
+    doubtful = complete if complete and is_in_future(complete[-1].time, now) else ()
+    manifests = {manifest.backup: manifest for manifest in read_sound_manifests(store, doubtful)}
+    return in_saved_order(complete, misdated, manifests, now)
 
 
-def named_backup(complete: Reversible[Backup], name: str) -> Backup | None:
+def read_sound_manifests(store: Store, backups: Iterable[Backup]) -> Iterator[BackupManifest]:
+    """Yield the manifests of backups, except damaged ones. Raise BackupError if the store does not work."""
+    for backup in backups:
+        with suppress(BackupDamaged):  # `backup check` reports it.
+            yield read_backup_manifest(store, backup)
+
+
+def named_backup(complete: Sequence[Backup], name: str) -> Backup | None:
     """Return the backup with this ID, or the newest for `NEWEST`; None if there is none. `complete` is oldest first."""
     return next((backup for backup in reversed(complete) if name in {backup.id, NEWEST}), None)
 
@@ -167,7 +179,7 @@ def _read_history(store: Store, cluster: str, names: Collection[str], peer_urls:
     cluster_urls = None if peer_urls is None else frozenset(peer_urls)
     manifests: list[BackupManifest] = []
     complete = _without_future_backups(_complete_backups(cluster, names))
-    for backup in reversed(tuple(read_saved_order(store, cluster)) if cluster_urls is None else complete):
+    for backup in reversed(read_saved_order(store, cluster) if cluster_urls is None else complete):
         with suppress(BackupDamaged):  # `backup check` reports a damaged manifest.
             manifest = read_backup_manifest(store, backup)
             manifests.insert(0, manifest)

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from nornir_etcd.backups.catalogue import (
     list_complete_backups,
     read_saved_order,
+    read_sound_manifests,
     read_start_records,
     read_test_restores,
 )
@@ -70,7 +71,7 @@ def prune_backups(store: Store, cluster: str, keep: RetentionPolicy, *, dry_run:
     removed = {backup for backup in files.values() if backup not in complete and backup.time < cutoff}
     if expired_backups(complete, (), keep):
         # A backup with a damaged manifest may belong to any lineage, so it is kept.
-        manifests = tuple(filter(None, read_saved_order(store, cluster).values()))
+        manifests = tuple(read_sound_manifests(store, read_saved_order(store, cluster)))
         results = {manifest.backup: read_test_restores(store, manifest.backup, names) for manifest in manifests}
         removed |= _surplus(BackupHistory(manifests, read_start_records(store, cluster, names)), results, keep, now)
     # Manifests are removed first: a backup without a manifest is not listed, and the next run removes its other files.

@@ -88,11 +88,11 @@ def list_backups(stores: Sequence[ClusterStore]) -> BackupListing:
     for cluster, store, _ in _with_other_clusters(stores):
         with _collecting_errors(listing.errors):
             names = store.names(cluster)
-            for backup, manifest in catalogue.read_saved_order(store, cluster).items():
+            for backup in catalogue.read_saved_order(store, cluster):
                 with _collecting_errors(listing.errors):
                     listing.backups.append(
                         (
-                            manifest or catalogue.read_backup_manifest(store, backup),  # That raises its damage.
+                            catalogue.read_backup_manifest(store, backup),
                             catalogue.read_test_restores(store, backup, names),
                         )
                     )
@@ -132,7 +132,7 @@ def select_backups(stored: ClusterStore, backup_id: str = "", *, every: bool = F
         BackupDamaged: the cluster has no backup.
         BackupError: the store does not work.
     """
-    complete = tuple(catalogue.read_saved_order(stored.store, stored.cluster))
+    complete = catalogue.read_saved_order(stored.store, stored.cluster)
     if not complete:
         raise BackupDamaged(f"{stored.cluster}: no backup in {stored.store.place}")
     if backup_id:

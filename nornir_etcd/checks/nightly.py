@@ -96,6 +96,12 @@ def comparison_in(state: ClusterReport, now: datetime) -> Comparison | None:
     return None
 
 
+def why_uncompared(state: ClusterReport) -> str:
+    """Return why a verification could not compare the members' data; empty if it could, or a member was down."""
+    unknown = (finding for finding in state.findings if finding.severity is Severity.UNKNOWN and not finding.cause)
+    return next((finding.message for finding in unknown if finding.code == HASH_CODE), "")
+
+
 def with_comparison_of(earlier: ClusterReport, state: ClusterReport) -> ClusterReport:
     """Return a verification with an earlier one's comparison of the members' data, if it has made none itself."""
     compared = next((finding for finding in earlier.findings if finding.code == HASH_CODE), None)

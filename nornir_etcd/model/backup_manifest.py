@@ -70,6 +70,11 @@ class Backup(NamedTuple):
         """The path of the record of the last time that the backup could not be restored, if there was one."""
         return f"{self.cluster}/{self.id}.failed"
 
+    @property
+    def order(self) -> str:
+        """The path of the backup's `MisdatedBackups`. The file only exists if there are any."""
+        return f"{self.cluster}/{self.id}.order"
+
     def archive(self, *, encrypted: bool) -> str:
         """Return the archive's path in the store. `age -d FILE | tar --zstd -x` unpacks it."""
         return f"{self.cluster}/{self.id}.tar.zst{'.age' if encrypted else ''}"
@@ -187,7 +192,6 @@ class BackupManifest(StoredRecord):
     files: tuple[File, ...] = ()  # the files in the archive, in their order
     archive: File | None = None  # the archive, named without its folder; None in the copy inside the archive
     releases: tuple[str, ...] = ()  # the releases that the members ran; empty if only `etcd_version` is known
-    misdated: tuple[str, ...] = ()  # the IDs of the backups that were saved before this one, but have later dates
     line: LineageRecord | None = None  # the lineage; None if an earlier release of nornir-etcd saved the backup
 
     @property
@@ -274,3 +278,9 @@ class RestoreTestFailure(StoredRecord):
     def overrules(self, success: RestoreTestResult | None) -> bool:
         """Return whether the backup counts as failed, even if it has also passed a test."""
         return success is None or (self.is_damage and self.at.timestamp() > success.at.timestamp())
+
+
+class MisdatedBackups(StoredRecord):
+    """The backups that were already in the store when a backup began, although they have later dates."""
+
+    ids: tuple[str, ...]

@@ -3,7 +3,7 @@
 A backup is named after the controller's time. If that was a year ahead for one night, the name stays the last one for a
 year, although the following backups have newer data. Two things prove a date wrong:
 
-- A backup lists those that were already in the store, but have later dates (`BackupManifest.misdated`).
+- A backup lists those that were already in the store, but have later dates (`MisdatedBackups`).
 - A backup is dated in the future, and one with an earlier date continues its data.
 
 The data alone does not overrule a date that is possible: a cluster that was built again has a lower revision too.
@@ -28,24 +28,31 @@ def is_in_future(moment: datetime, now: datetime) -> bool:
 
 
 def in_saved_order(
-    backups: Sequence[Backup], manifests: Mapping[Backup, BackupManifest], now: datetime
-) -> list[Backup]:
-    """Return backups that are sorted by date, with each moved before the first one that is proven to be newer."""
+    backups: Sequence[Backup],
+    misdated: Mapping[Backup, Collection[str]],
+    manifests: Mapping[Backup, BackupManifest],
+    now: datetime,
+) -> tuple[Backup, ...]:
+    """Return backups with each one moved before the first that is proven to be newer.
+
+    Args:
+        backups: the backups, sorted by their dates.
+        misdated: the IDs of the older backups with later dates, for each backup that has listed any.
+        manifests: their manifests. They only matter if a backup is dated in the future.
+        now: the current time.
+    """
+
+    def is_newer(other: Backup, backup: Backup) -> bool:
+        is_doubtful = is_in_future(backup.time, now) and backup in manifests and other in manifests
+        return backup.id in misdated.get(other, ()) or (is_doubtful and _continues(manifests[other], manifests[backup]))
+
+    if not misdated and not manifests:
+        return tuple(backups)
     ordered: list[Backup] = []
     for backup in backups:
-        newer = (
-            position
-            for position, other in enumerate(ordered)
-            if other in manifests and _is_saved_after(manifests[other], backup, manifests.get(backup), now)
-        )
+        newer = (position for position, other in enumerate(ordered) if is_newer(other, backup))
         ordered.insert(next(newer, len(ordered)), backup)
-    return ordered
-
-
-def _is_saved_after(later: BackupManifest, backup: Backup, manifest: BackupManifest | None, now: datetime) -> bool:
-    if later.misdated and backup.id in later.misdated:
-        return True
-    return manifest is not None and is_in_future(backup.time, now) and _continues(later, manifest)
+    return tuple(ordered)
 
 
 def _continues(later: BackupManifest, earlier: BackupManifest) -> bool:

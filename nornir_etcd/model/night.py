@@ -21,6 +21,7 @@ class NightRecord(StoredRecord):
     parts: tuple[str, ...]  # the parts that were selected, whatever their results were
     untested: str = ""  # why the test restore was skipped; empty if it was not
     untested_remedy: str = ""
+    uncompared: str = ""  # why the members' data could not be compared, unless another problem explains that
     comparison: Comparison | None = None  # the last one that had a result, which may be from an earlier night
 
     @property

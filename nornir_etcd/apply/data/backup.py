@@ -15,7 +15,7 @@ from nornir_etcd.apply.data.database import DatabaseStream, stream_database
 from nornir_etcd.apply.data.host_files import PrivateFile, read_controller_files, read_files_of_hosts
 from nornir_etcd.apply.data.lineage import KUBE_SYSTEM, find_lineage_breaks, key_sample_of
 from nornir_etcd.backups.archive import SourceFile, save_archive
-from nornir_etcd.backups.catalogue import list_complete_backups, read_backup_history, read_backup_manifest
+from nornir_etcd.backups.catalogue import list_complete_backups, read_backup_history, read_backup_manifest, save_record
 from nornir_etcd.backups.folder import NO_SPACE_REMEDY, RESERVE_BYTES
 from nornir_etcd.backups.retention import RetentionPolicy, prune_backups
 from nornir_etcd.backups.store import Store, backup_store
@@ -26,9 +26,11 @@ from nornir_etcd.exceptions import BackupError, EtcdError, argument
 from nornir_etcd.model.backup_manifest import (
     DATABASE,
     BackedUpMember,
+    Backup,
     BackupManifest,
     LineageBreak,
     LineageRecord,
+    MisdatedBackups,
 )
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.definition import image_of
@@ -165,12 +167,14 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
         client = etcd_client(task.host, task.nornir.config, member)
         state = _sender_state(task, cluster, observation)
         created_at, misdated = _await_unused_time(store, cluster.name)
+        if misdated:
+            save_record(store, Backup(cluster.name, created_at).order, MisdatedBackups(ids=misdated))
         timeout = settings.etcd_snapshot_timeout
         request_timeout = settings.etcd_timeout
         with stream_database(client, timeout=timeout, patience=request_timeout, report_progress=tell) as database:
             snapshot = _Snapshot(cluster, member.name, database, history, observation, accept_new_line)
             manifest = _backup_manifest(created_at, cluster, state, database)
-            manifest = manifest.model_copy(update={"misdated": misdated, "releases": _running_releases(observation)})
+            manifest = manifest.model_copy(update={"releases": _running_releases(observation)})
             sources = [SourceFile(DATABASE, KEY_MODE, database.size, snapshot.chunks())]
             sources += [SourceFile(file.name, file.mode, len(file.content), [file.content]) for file in files]
             manifest = save_archive(store, manifest, sources, settings.etcd_backup_recipients, snapshot.describe)

@@ -62,8 +62,8 @@ def _check_hash(check: Check) -> Finding:
     scan small databases. Otherwise it is left to `nightly`, which compares their snapshots. So does `verify` if you
     name this check, or if there is a sign of corruption.
 
-    Severity: advice if the comparison is left to `nightly`. If `nightly` has found different data, it stays critical
-    until a member is replaced, or the next night finds the same data.
+    Severity: advice if the comparison is left to `nightly`, and unknown if that has failed to make it. If `nightly` has
+    found different data, it stays critical until a member is replaced, or the next night finds the same data.
 
     Cause: A member's data is damaged, by its disk or by a bug in etcd (see `version.bad`). If a compaction makes the
     hashes incomparable, the members are asked up to twice more. If the finding stays unknown, run it again.
@@ -116,7 +116,11 @@ def _last_nights_finding(check: Check) -> Finding | None:
 
 def _left_to_the_night(check: Check) -> Finding:
     """Return the finding for databases that are too large to scan. Reports show only the remedy of advice."""
-    last = check.facts.night.comparison if check.facts.night else None
+    night = check.facts.night
+    if night and night.uncompared:
+        problem = f"`nightly` could not compare the members' data: {night.uncompared}"
+        return check.unknown(problem, f"run {COMPARE_NOW}, and remove the cause", **{COMPARED_AT_NIGHT: "never"})
+    last = night.comparison if night else None
     message = "the members' data was not compared, because a scan would pause their clients"
     remedy = "comparing the members' data is left to `nornir-etcd nightly`"
     if last is None or last.problem:

@@ -16,6 +16,7 @@ from nornir_etcd.checks.nightly import (
     decide_maintenance,
     decide_renewal,
     reason_not_to_change,
+    why_uncompared,
     with_comparison_of,
 )
 from nornir_etcd.engine.command import Command, Locks
@@ -150,6 +151,7 @@ def _record_of(night: _NightlyRun, skipped: Fault | None, compared: ClusterRepor
         parts=night.night.parts,
         untested=skipped.problem if skipped else "",
         untested_remedy=skipped.remedy if skipped else "",
+        uncompared=why_uncompared(compared) if compared else "",
         comparison=(compared and comparison_in(compared, now)) or (last and last.comparison) or None,
     )
 

@@ -49,7 +49,7 @@ def _count_backup(
     """
     settings = cluster.members[0].settings
     store = backup_store(settings)
-    saved = tuple(read_saved_order(store, cluster.name))
+    saved = read_saved_order(store, cluster.name)
     backup = named_backup(saved, backup_name)
     if backup is None:
         missing = "backup" if backup_name == NEWEST else f"backup {backup_name}"

@@ -9,7 +9,7 @@ from nornir_etcd.backups.archive import save_archive
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.backups.retention import RetentionPolicy, prune_backups
 from nornir_etcd.exceptions import BackupDamaged, BackupError, BackupNotTested
-from nornir_etcd.model.backup_manifest import KeyMark, KeySample, LineageRecord, RestoreTestResult
+from nornir_etcd.model.backup_manifest import KeyMark, KeySample, LineageRecord, MisdatedBackups, RestoreTestResult
 from nornir_etcd.model.lineage import LineageBreak, split_into_lineages
 from tests.unit.backups.samples import manifest
 
@@ -68,7 +68,8 @@ def test_a_backup_from_the_future_is_the_newest_if_none_continues_it(store, othe
 
 def test_a_wrong_date_that_has_passed_is_known_from_the_backup_after_it(store):
     early = save(store, -1, 20)
-    last = save(store, -900, 30, misdated=(early.id,))
+    last = save(store, -900, 30)
+    catalogue.save_record(store, last.order, MisdatedBackups(ids=(early.id,)))
     assert order(store) == [early, last]
     assert last in pruned(store)
 

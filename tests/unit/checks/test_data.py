@@ -3,6 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from nornir_etcd.checks.members import data as data_checks
+from nornir_etcd.etcd.answers import NotScanned
+from nornir_etcd.model.ids import hexadecimal
+from nornir_etcd.model.night import Comparison, NightRecord
+from tests.unit.checks.seen import ADVICE, evidence
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 import pytest
@@ -14,7 +20,7 @@ from nornir_etcd.model.state import cluster_state
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.mentions import Mentions
 from tests.unit.builders import deployed
-from tests.unit.checks.seen import (
+from tests.unit.checks.seen import ADVICE, (
     ADVICE,
     CRITICAL,
     OK,
@@ -340,3 +346,21 @@ def test_a_full_database_without_old_revisions_gets_a_second_remedy(
     shrink, _, second = alarm_remedy("NOSPACE", state).partition("still full")
     assert shrink == first
     assert second == (Mentions("delete keys", then) if then else "")
+
+
+@pytest.mark.parametrize(
+    ("record", "replaced", "severity"),
+    [
+        ({}, False, ADVICE),
+        ({"uncompared": "it timed out"}, False, UNKNOWN),
+        ({"problem": "master-3 has other data"}, False, CRITICAL),
+        ({"problem": "master-3 has other data"}, True, ADVICE),
+    ],
+)
+def test_a_comparison_that_is_left_to_the_night_has_the_result_of_the_last_one(record, replaced, severity):
+    facts = evidence(hashed(*[NotScanned("too large")] * 3))
+    member_ids = ["f" * 16] if replaced else [hexadecimal(info.id) for info in facts.state.listed]
+    comparison = Comparison(at=facts.now, member_ids=member_ids, problem=record.get("problem", ""), remedy="repair")
+    night = NightRecord(at=facts.now, parts=(), comparison=comparison, uncompared=record.get("uncompared", ""))
+    findings = data_checks.check(replace(facts, night=night))
+    assert [finding.severity for finding in findings if finding.code == "cluster.hash"] == [severity]

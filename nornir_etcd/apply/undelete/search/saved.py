@@ -28,7 +28,7 @@ def chosen_backups(settings: Settings, cluster: str, name: str = "") -> tuple[Ba
         BackupError: there is no such backup, or the store does not work.
     """
     store = backup_store(settings)
-    saved = tuple(read_saved_order(store, cluster))
+    saved = read_saved_order(store, cluster)
     if not name:
         return saved[::-1]
     if backup := named_backup(saved, name):
