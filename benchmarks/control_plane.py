@@ -1,6 +1,6 @@
 """`python -m benchmarks.control_plane PART...`, as root: what the clients of real API servers notice of an operation.
 
-The parts are restarts, hashes, rehearsals and defragmentation. Each case gets a new control plane from kubeadm.
+The parts are restarts, rehearsals and defragmentation. Each case gets a new control plane from kubeadm.
 The rehearsals need `mkfs.xfs`, which `.ci/packages bench` installs.
 """
 
@@ -31,7 +31,6 @@ if TYPE_CHECKING:
     from tests.lab.workspace import Run
 
 ETCDCTL = f"{kubeadm.CLIENT.etcdctl} --command-timeout=120s"  # A large compaction keeps a member busy for a while.
-DATABASE = f"{kubeadm.DATA}/member/snap/db"
 DISK_BYTES = 8 * 2**30
 LARGE_MIB = 512
 KEPT_MIB = 350
@@ -96,15 +95,6 @@ def restarts() -> Iterator[Row]:
     with _new_plane() as plane:
         plane.run("apiservers")
         yield _row("API servers with all members", plane, _upgrade, runs=6)
-
-
-def hashes() -> Iterator[Row]:
-    """Verify a large database."""
-    with _new_plane() as plane:
-        _put(plane, "kept", LARGE_MIB)
-        plane.lab.each(lambda node: node.run(f"sync {DATABASE} && dd if={DATABASE} iflag=nocache count=0"))
-        yield _row("not in the page cache", plane, _verify, runs=1)
-        yield _row("again", plane, _verify, runs=3)
 
 
 def rehearsals() -> Iterator[Row]:
@@ -216,11 +206,6 @@ def _upgrade(plane: Plane) -> list[float]:
     return _figure_of_each_member(run, "upgrade-member", "seconds")
 
 
-def _verify(plane: Plane) -> list[float]:
-    plane.run("verify", "--check", "cluster.hash")
-    return []
-
-
 def _rehearse(plane: Plane) -> list[float]:
     run = plane.run("upgrade", "--to", plane.next_release, "--rehearse-only")
     return _figure_of_each_member(run, "rehearse-upgrade", "seconds")
@@ -238,7 +223,7 @@ def _figure_of_each_member(run: Run, action: str, key: str) -> list[float]:
     return [step[key] for step in steps]
 
 
-PARTS = {part.__name__: part for part in (restarts, hashes, rehearsals, defragmentation)}
+PARTS = {part.__name__: part for part in (restarts, rehearsals, defragmentation)}
 
 
 def main() -> None:

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from etcd3 import etcdrpc
 
-from nornir_etcd.backups.archive import fetch
-from nornir_etcd.backups.catalogue import list_complete_backups
+from nornir_etcd.backups.archive import fetch, save_archive
+from nornir_etcd.backups.catalogue import list_complete_backups, read_saved_order
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.etcd_client import rpc
 from nornir_etcd.exceptions import EtcdRefused, EtcdTimeout, EtcdUnreachable
@@ -157,6 +157,17 @@ def test_backups_in_a_row_have_their_own_names_and_replace_the_oldest(large: Etc
     last = saved(run(large, "m1", etcd_backup_store=str(tmp_path), **keep))
     assert last.removed == ()
     assert last.lines[-1] == Mentions("newer", later.id, "clock")
+
+
+def test_a_backup_is_the_newest_even_if_an_older_one_is_dated_in_the_future(large, tmp_path):
+    store = FolderStore(tmp_path)
+    first = saved(run(large, "m1", etcd_backup_store=str(tmp_path))).manifest
+    next_year = first.model_copy(update={"created_at": first.created_at + timedelta(days=365), "cluster_id": "ab"})
+    future = save_archive(store, next_year, [], ())
+    keep = {f"etcd_backup_keep_{kind}": 0 for kind in ("hourly", "daily", "weekly")} | {"etcd_backup_keep_last": 1}
+    last = saved(run(large, "m1", etcd_backup_store=str(tmp_path), **keep))
+    assert Mentions(future.backup.id, "clock") in last.notes
+    assert read_saved_order(store, "example") == (future.backup, last.manifest.backup)
 
 
 def test_without_a_quorum_or_a_member_no_backup_is_saved(tmp_path: Path) -> None:

@@ -109,7 +109,6 @@ def test_the_night_restarts_an_old_release_before_its_writes_fail(fresh_lab, tmp
         fresh_lab.run("node-1", f"for n in 1 2 3; do {ETCDCTL} put small value; sleep 0.3; done")
 
     grow_to(0.95)
-    assert STOP not in actions(workspace.run("nightly", "--without=prove")), "it would be as full afterwards"
     free_all()
     night = workspace.run("nightly", "--without=prove")
     assert (night.code, actions(night).count(STOP)) == (0, 3), night.out

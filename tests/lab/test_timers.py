@@ -10,9 +10,9 @@ import shlex
 from contextlib import contextmanager
 
 import pytest
+import yaml
 
 from tests.lab.databases import fragment
-from tests.lab.in_place import vary_group
 from tests.lab.maintenance import NIGHTLY_QUOTA, deployed
 from tests.lab.upgrades import leader
 from tests.lab.workspace import ETCDCTL
@@ -48,7 +48,9 @@ def assert_alerts(workspace, *alerts):
 def changed_inventory(workspace, **data):
     path = workspace.directory / "groups.yaml"
     before = path.read_text()
-    vary_group(workspace, **data)
+    groups = yaml.safe_load(before)
+    groups["etcd"]["data"] |= data
+    path.write_text(yaml.safe_dump(groups))
     yield
     path.write_text(before)
 

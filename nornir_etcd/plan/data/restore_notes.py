@@ -6,6 +6,7 @@ from datetime import timedelta
 from nornir_etcd.etcd.urls import has_url
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
 from nornir_etcd.model.backup_manifest import BackupManifest
+from nornir_etcd.model.backup_order import is_in_future
 from nornir_etcd.model.later_writes import OldData, WriteCount, count_later_writes
 from nornir_etcd.model.lineage import break_text, current_data_of
 from nornir_etcd.model.own_urls import peer_urls
@@ -20,7 +21,7 @@ def consequence(desired: DesiredState, state: ClusterState, restoration: Restora
     """Return the consequences of the restore, as the text that the operator must confirm."""
     replaced = f"all data would be replaced by {restoration.name}"
     if restoration.manifest is not None:
-        replaced += f" ({_age(desired, restoration.manifest)} old, {_content(state, restoration.manifest)})"
+        replaced += f" ({backup_age(desired, restoration.manifest)}, {_content(state, restoration.manifest)})"
     loss = f"later writes would be lost ({_writes_so_far(state, restoration)})"
     downtime = "etcd would stop meanwhile"
     if any(member.host.apiserver is not None for member in state.members):
@@ -121,13 +122,16 @@ def notes_beforehand(state: ClusterState, restoration: Restoration) -> Iterator[
 def notes_afterwards(desired: DesiredState, before: ClusterState, restoration: Restoration) -> Iterator[str]:
     """Yield what a finished restore has restored, and what is left for the operator to do."""
     if (manifest := restoration.manifest) is not None:
-        yield f"the backup was {_age(desired, manifest)} old, and had {_content(before, manifest)}"
+        yield f"the backup was {backup_age(desired, manifest)}, and had {_content(before, manifest)}"
     yield from restoration.key_warnings
     yield from _warnings(before, restoration)
 
 
-def _age(desired: DesiredState, manifest: BackupManifest) -> str:
-    return format_age(desired.now - manifest.created_at)
+def backup_age(desired: DesiredState, manifest: BackupManifest) -> str:
+    """Return a phrase such as `3 h old`."""
+    if is_in_future(manifest.created_at, desired.now):
+        return f"dated {format_age(manifest.created_at - desired.now)} in the future by a wrong clock"
+    return f"{format_age(desired.now - manifest.created_at)} old"
 
 
 def _content(state: ClusterState, manifest: BackupManifest) -> str:

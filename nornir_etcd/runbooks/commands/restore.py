@@ -37,7 +37,7 @@ from nornir_etcd.plan.data.abort import plan_abort
 from nornir_etcd.plan.data.progress import backup_being_restored
 from nornir_etcd.plan.data.restoration import Restoration, RestoreTarget
 from nornir_etcd.plan.data.restore import data_to_restore, plan_restore, unpacked_restoration
-from nornir_etcd.plan.data.restore_notes import format_age
+from nornir_etcd.plan.data.restore_notes import backup_age
 from nornir_etcd.plan.instructions.data import restore_instructions
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.report.figures import plural
@@ -139,13 +139,13 @@ def _choice_refusals(situation: Situation) -> Iterator[Refusal]:
     fault = f"the newest backup does not continue {break_text(history.breaks)}"
     yield Refusal("restore.choice", name, f"{fault}, so none is chosen", remedy=f"pass one with {argument('backup')}")
     for manifest in last:
-        age = format_age(situation.desired.now - manifest.created_at)
+        age = backup_age(situation.desired, manifest)
         content = f"{plural(manifest.keys, 'key')} at revision {manifest.revision}"
         lineage = "the new line of backups" if manifest is last[-1] else "an old line of backups"
         yield Refusal(
             "restore.candidate",
             name,
-            f"{argument('backup')} {manifest.backup.id}: the last of {lineage}, {age} old, {content}",
+            f"{argument('backup')} {manifest.backup.id}: the last of {lineage}, {age}, {content}",
         )
 
 

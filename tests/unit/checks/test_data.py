@@ -3,24 +3,21 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from nornir_etcd.checks.members import data as data_checks
-from nornir_etcd.etcd.answers import NotScanned
-from nornir_etcd.model.ids import hexadecimal
-from nornir_etcd.model.night import Comparison, NightRecord
-from tests.unit.checks.seen import ADVICE, evidence
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
 import pytest
 
 from nornir_etcd.checks.data.maintenance import alarm_remedy
-from nornir_etcd.etcd.answers import Alarm, HashKv
+from nornir_etcd.checks.members import data as data_checks
+from nornir_etcd.etcd.answers import Alarm, HashKv, NotScanned
+from nornir_etcd.model.ids import hexadecimal
+from nornir_etcd.model.night import Comparison, NightRecord
 from nornir_etcd.model.observation import DataDirectory
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.mentions import Mentions
 from tests.unit.builders import deployed
-from tests.unit.checks.seen import ADVICE, (
+from tests.unit.checks.seen import (
     ADVICE,
     CRITICAL,
     OK,
@@ -28,6 +25,7 @@ from tests.unit.checks.seen import ADVICE, (
     WARNING,
     bad,
     endpoint,
+    evidence,
     explained,
     findings,
     found,
