@@ -15,6 +15,7 @@ from nornir_etcd.checks.waivers import waive
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.unfinished import REPLACEMENTS, Unfinished, Work
 from nornir_etcd.report.model import Cause, Finding, Severity
+from nornir_etcd.unknown import Unknown
 from nornir_etcd.util.escape import printable
 
 ROTATION_CODE = "ca.rotation"
@@ -63,6 +64,8 @@ def _check_unfinished(check: Check) -> Finding:
     if unfinished is None:
         for member in check.state.members:
             check.maybe(member.data)
+        if check.facts.has_selection and check.state.member_list is None:  # Otherwise, `cluster.quorum` reports that.
+            check.maybe(Unknown("no quorum answers, so an unfinished change of members or releases would not show"))
         return check.ok("no work is unfinished")
     check = check.showing(**{WORK: unfinished.work})
     fault = unfinished.fault

@@ -60,6 +60,11 @@ def test_slow_fsyncs_are_only_the_disk_if_nothing_else_explains_them(
     assert causes(SLOW_FSYNC | changes) == [(code, Mentions("master-2", *facts))]
 
 
+def test_one_hash_of_a_second_is_named_as_a_pause() -> None:
+    ((code, message),) = causes({"hash_seconds": 0.9, "during": [9]})
+    assert (code, message) == ("slow.maintenance", Mentions("hashing on master-2", "blocked"))
+
+
 def test_a_writer_to_another_disk_is_not_blamed() -> None:
     for devices in (frozenset(), None):
         ((_, message),) = causes(SLOW_FSYNC | {"others": (IMPORTER._replace(devices=devices),)})
