@@ -43,7 +43,8 @@ backup. `backup prune` deletes them without saving one, and `backup prune --dry-
 - A backup stays if at least one of the four rules keeps it.
 - Hours, days and weeks are those of UTC, and count only if they have a backup. So age alone deletes nothing.
 - The oldest backup stays until every rule has its full number, such as 4 weeks for `etcd_backup_keep_weekly: 4`.
-- The newest backup always stays, and so does the newest one that has passed a test restore, or has failed one since.
+- The newest backup always stays, and so do the newest one that has passed a test restore, and the newest one that has
+  failed since.
 - The last backup before a change of etcd's release stays for a week, and until a later backup has passed its test
   restore while all members ran one release.
 - A backup that is dated in the future stays, and counts for no rule.

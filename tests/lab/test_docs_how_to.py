@@ -36,6 +36,7 @@ ON_A_HEALTHY_CLUSTER = [
     ("how-to/prepare-hosts.md", ""),
     ("how-to/verify.md", ""),
     ("how-to/verify.md", "Select checks"),
+    ("how-to/verify.md", "Compare the members' data"),
     ("how-to/verify.md", "Audit"),
     ("how-to/verify.md", "Compare two runs"),
     ("how-to/backup.md", ""),

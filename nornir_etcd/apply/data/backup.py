@@ -1,9 +1,9 @@
 """Saves a backup of a cluster: a member's database and, in an encrypted backup, the files to rebuild its hosts."""
 
 import time
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager, suppress
-from dataclasses import asdict, dataclass, field, replace
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import asdict, replace
 from datetime import datetime, timezone
 from pathlib import PurePosixPath
 from typing import NamedTuple
@@ -13,23 +13,21 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.data.database import DatabaseStream, stream_database
 from nornir_etcd.apply.data.host_files import PrivateFile, read_controller_files, read_files_of_hosts
-from nornir_etcd.apply.data.lineage import KUBE_SYSTEM, find_lineage_breaks, key_sample_of
+from nornir_etcd.apply.data.snapshot_facts import SnapshotFacts
 from nornir_etcd.backups.archive import SourceFile, save_archive
 from nornir_etcd.backups.catalogue import list_complete_backups, read_backup_history, read_backup_manifest, save_record
 from nornir_etcd.backups.folder import NO_SPACE_REMEDY, RESERVE_BYTES
 from nornir_etcd.backups.retention import RetentionPolicy, prune_backups
 from nornir_etcd.backups.store import Store, backup_store
-from nornir_etcd.etcd.digest import DigestBuilder
 from nornir_etcd.etcd.metrics import read_metrics
 from nornir_etcd.etcd_client.route import etcd_client
-from nornir_etcd.exceptions import BackupError, EtcdError, argument
+from nornir_etcd.exceptions import BackupError, EtcdError
 from nornir_etcd.model.backup_manifest import (
     DATABASE,
     BackedUpMember,
     Backup,
     BackupManifest,
     LineageBreak,
-    LineageRecord,
     MisdatedBackups,
 )
 from nornir_etcd.model.cluster import Cluster
@@ -172,7 +170,7 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
         timeout = settings.etcd_snapshot_timeout
         request_timeout = settings.etcd_timeout
         with stream_database(client, timeout=timeout, patience=request_timeout, report_progress=tell) as database:
-            snapshot = _Snapshot(cluster, member.name, database, history, observation, accept_new_line)
+            snapshot = SnapshotFacts(cluster, member.name, database, history, observation, accept_new_line)
             manifest = _backup_manifest(created_at, cluster, state, database)
             manifest = manifest.model_copy(update={"releases": _running_releases(observation)})
             sources = [SourceFile(DATABASE, KEY_MODE, database.size, snapshot.chunks())]
@@ -192,58 +190,6 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
         notes.append(f"{cluster.name}: {problem}; check the clock of this machine, and of the one that saved it")
     saved = SavedBackup(manifest, store.place, (*notes, *problems), removed, cluster.has_mutual_tls, problems)
     return Result(task.host, changed=True, diff=saved.diff, result=saved)
-
-
-@dataclass
-class _Snapshot:
-    """Derives the facts about a backup's data from its snapshot, while that is stored.
-
-    The member is not asked for them, because it would serve no write while it hashes or counts its keys.
-    """
-
-    cluster: Cluster
-    host: str
-    database: DatabaseStream
-    history: Maybe[BackupHistory]
-    observation: ClusterObservation | None
-    accept_new_line: bool
-    breaks: tuple[LineageBreak, ...] = ()
-    _builder: DigestBuilder = field(default_factory=lambda: DigestBuilder(KUBE_SYSTEM))
-
-    def chunks(self) -> Iterator[bytes]:
-        for chunk in self.database.chunks:
-            with self._converting_errors():
-                self._builder.update(chunk)
-            yield chunk
-
-    def describe(self, manifest: BackupManifest) -> BackupManifest:
-        """Return the manifest with the revision, the hash and the lineage of the whole snapshot."""
-        with self._converting_errors():
-            digest = self._builder.finish()
-        hashed = digest.hash_kv(digest.revision, digest.compact_revision)
-        facts: dict[str, object] = {
-            "revision": digest.revision,
-            "last_revision": digest.revision,
-            "compact_revision": hashed.compact_revision,
-            "keys": digest.count_keys(digest.revision),
-            "hash_kv": hashed.hash,
-        }
-        sample = key_sample_of(digest)
-        if not isinstance(self.history, Unknown):
-            self.breaks = find_lineage_breaks(self.history, self.cluster, self.database, digest, self.observation)
-        # If the history is unreadable, no lineage is recorded. It is then evaluated when the store is read.
-        if self.accept_new_line or not isinstance(self.history, Unknown):
-            still_open = () if self.accept_new_line else self.breaks
-            facts["line"] = LineageRecord(breaks=still_open, raft_index=self.database.status.raft_index, sample=sample)
-        return manifest.model_copy(update=facts)
-
-    @contextmanager
-    def _converting_errors(self) -> Iterator[None]:
-        try:
-            yield
-        except ValueError as error:
-            remedy = f"check its disk, and save the backup from another member with {argument('hosts')}"
-            raise BackupError("its snapshot", host=self.host, found=str(error), remedy=remedy) from error
 
 
 def _running_releases(observation: ClusterObservation | None) -> tuple[str, ...]:
@@ -361,7 +307,7 @@ def _read_private_files(task: Task, cluster: Cluster, hosts: Mapping[str, Host])
 def _backup_manifest(
     created_at: datetime, cluster: Cluster, state: MemberState, database: DatabaseStream
 ) -> BackupManifest:
-    """Return the manifest of a new backup, as far as it is known before the download: see `_Snapshot.describe`."""
+    """Return the manifest of a new backup, as far as it is known before the download: see `SnapshotFacts.describe`."""
     status = database.status
     flags = {} if isinstance(state.flags, Unknown) else state.flags
     return BackupManifest(
