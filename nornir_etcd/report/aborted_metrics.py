@@ -29,7 +29,7 @@ def aborted_metrics(report: ReportData, path: Path, earlier: Sequence[Metric] = 
     clusters = {sample.labels.get("cluster", placeholder) for family in families for sample in family.samples}
     meaning = "The last run of this runbook that wrote the file was aborted: 1."
     aborted = GaugeMetricFamily(RUN_ABORTED, meaning, labels=["cluster", RUNBOOK_LABEL, "file"])
-    for cluster in sorted(clusters):
+    for cluster in sorted(clusters or {placeholder}):  # `usage` has no series for its result.
         aborted.add_metric([cluster, report.runbook, file], 1)
     return families_text([*families, aborted])
 

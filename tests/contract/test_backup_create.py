@@ -155,8 +155,8 @@ def test_backups_in_a_row_have_their_own_names_and_replace_the_oldest(large: Etc
     later = taken[-1].manifest.backup._replace(time=taken[-1].manifest.created_at + timedelta(days=1))
     (tmp_path / later.manifest).write_bytes(b"")  # of a machine whose clock is ahead
     last = saved(run(large, "m1", etcd_backup_store=str(tmp_path), **keep))
-    assert last.removed == ()
-    assert last.lines[-1] == Mentions("newer", later.id, "clock")
+    assert last.removed == (f"example/{ids[1]}.json", f"example/{ids[1]}.tar.zst")
+    assert last.lines[-1] == Mentions("dated later", later.id, "clock")
 
 
 def test_a_backup_is_the_newest_even_if_an_older_one_is_dated_in_the_future(large, tmp_path):
