@@ -115,10 +115,11 @@ def run_nightly_job(
     state = _verify(night, command, _record_of(night, skipped), reports, compares=not run.dry_run)
     compared = state
     changes, notes = _maintain_and_renew(night, state, reports)
-    reports += changes
-    if skipped and _has_done(changes, Action.DISARM_NOSPACE):  # The backup of a full database could not be tested.
+    if skipped and _has_done(changes, Action.DISARM_NOSPACE) and night.should_run("prove"):
+        reports.pop()  # The backup of a full database could not be tested, so a new one takes its place.
         again, skipped = _save_and_test(night)
-        reports += again
+        changes += again
+    reports += changes
     record = _record_of(night, skipped, compared)
     if any(step.started_at for report in changes for step in report.plan):
         # The report must show what the changes have left.
