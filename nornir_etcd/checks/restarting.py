@@ -5,13 +5,14 @@ from collections.abc import Sequence
 from nornir_etcd.checks.causes import RANKS
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import NOTHING, Check, Checks, Findings, MemberState
-from nornir_etcd.checks.unfinished import WAIT_REMEDY, is_effect, link_effects
+from nornir_etcd.checks.unfinished import WORK, is_effect, link_effects
 from nornir_etcd.model.unfinished import Unfinished
 from nornir_etcd.report.figures import moment
 from nornir_etcd.report.model import Finding
 from nornir_etcd.util.escape import printable
 
 CODE = "member.restarting"
+WAIT_REMEDY = "wait until that run has ended"
 _FURTHER_EFFECTS = frozenset({"host.unreachable", "member.lag", "member.slow", "container.image", "member.version"})
 """The codes that a reboot or the first seconds after a start cause, besides those of a stopped member."""
 
@@ -38,8 +39,19 @@ def _check_restarting(check: Check, member: MemberState) -> Findings:
 
 
 def with_restarts(findings: Sequence[Finding], facts: ClusterFacts) -> list[Finding]:
-    """Return the findings, with a running restart as the cause of all that follows from it, so that none counts."""
-    linked = [finding for finding in findings if finding.code != CODE]
+    """Return the findings, with a running restart as the cause of all that follows from it, so that none counts.
+
+    Unfinished work is that run's, so its remedy is to wait.
+    """
+    if facts.running is None:
+        return list(findings)
+    at_work = f"{printable(facts.running.holder, ' ')} is at work"
+    linked = [
+        finding.model_copy(update={"message": f"{finding.message}; {at_work}", "remedy": WAIT_REMEDY})
+        if WORK in finding.evidence
+        else finding
+        for finding in findings
+    ]
     # The member with the latest deadline comes first, because the others have probably started again.
     for root in sorted(check(facts), key=lambda finding: finding.evidence.get("until", ""), reverse=True):
         restart = Unfinished("restart", "", "", stopped=frozenset({root.subject}))

@@ -12,16 +12,13 @@ from nornir_etcd.checks.deployment.process import explain_crash
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import BOTH, EXCEPTION, Check, Checks, declared
 from nornir_etcd.checks.waivers import waive
-from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.unfinished import REPLACEMENTS, Unfinished, Work
 from nornir_etcd.report.model import Cause, Finding, Severity
 from nornir_etcd.unknown import Unknown
-from nornir_etcd.util.escape import printable
 
 ROTATION_CODE = "ca.rotation"
 WORK = "work"
 """The evidence key under which the finding has the kind of work."""
-WAIT_REMEDY = "wait until that run has ended"
 
 _OUTAGE = frozenset(
     {"container.down", "container.restarts", "manifest.drift", "member.next_start", "host.boot"}
@@ -69,8 +66,6 @@ def _check_unfinished(check: Check) -> Finding:
         return check.ok("no work is unfinished")
     check = check.showing(**{WORK: unfinished.work})
     fault = unfinished.fault
-    if running := check.facts.running:
-        fault = Fault(f"{fault.problem}; {printable(running.holder, ' ')} is at work", WAIT_REMEDY)
     if unfinished.work == "apiservers":  # For advice, reports show only the remedy.
         return check.advice(fault.reason, str(fault))
     return check.finding(

@@ -17,7 +17,7 @@ from nornir_etcd.engine.isolation import isolated_nornir
 from nornir_etcd.engine.leaving import leaving_hosts_to_read
 from nornir_etcd.engine.nights import read_night
 from nornir_etcd.engine.outcome import cluster_report
-from nornir_etcd.engine.reading import read_cluster, read_encryption_state, read_running_change
+from nornir_etcd.engine.reading import read_cluster, read_encryption_state
 from nornir_etcd.engine.situation import ClusterProgress
 from nornir_etcd.exceptions import NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
@@ -75,7 +75,7 @@ def run_cluster(command: Command, nr: Nornir, cluster: Cluster, run: RunContext)
         ages = start_reading_backups(cluster, run.stores, needed=bool(night)) if checks_backups else None
         situation = read_cluster(command, nr, cluster, run, deep=command.deep != "never")
         situation = replace(situation, backups=ages and ages(), night=night)
-        progress = ClusterProgress(read_encryption_state(command, read_running_change(command, situation)))
+        progress = ClusterProgress(read_encryption_state(command, situation))
     return cluster_report(command, progress)
 
 

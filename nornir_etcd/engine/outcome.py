@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import datetime, timedelta, timezone
 
-from nornir_etcd.checks import KINDS, SUBJECTS, cis, plugins, waivers
+from nornir_etcd.checks import KINDS, SUBJECTS, cis, plugins, restarting, waivers
 from nornir_etcd.checks.absence import with_absence
 from nornir_etcd.checks.causes import RANKS, with_causes
 from nornir_etcd.checks.data import backups
@@ -23,6 +23,8 @@ from nornir_etcd.engine.situation import ClusterProgress, Situation
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.running import RunningChange
+from nornir_etcd.observe.running import observe_running_change
 from nornir_etcd.plan.data.exchange import UnmovedHosts
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.deployment.releases import running_releases
@@ -55,7 +57,8 @@ def cluster_report(command: Command, progress: ClusterProgress) -> ClusterReport
     cluster = situation.cluster
     observation = situation.observation
     situation.run.refused.update({name: host.refusal for name, host in observation.hosts.items() if host.refusal})
-    selected = _selected_findings(situation, [*progress.preflight, *findings], absence, now)
+    running = _read_running_change(command, situation, findings)
+    selected = _selected_findings(situation, [*progress.preflight, *findings], absence, running, now)
     shows = situation.run.selection.shows
     report = ClusterReport(
         name=cluster.name,
@@ -123,8 +126,16 @@ def _final_findings(command: Command, situation: Situation) -> list[Finding]:
     return findings
 
 
+def _read_running_change(command: Command, situation: Situation, findings: list[Finding]) -> RunningChange | None:
+    """Read which members another run is restarting, if a verification has found problems that this may explain."""
+    is_verification = command.plans is None and restarting.check in command.checks
+    if is_verification and any(finding.severity in RANKS for finding in findings):
+        return observe_running_change(situation.nr, situation.state)
+    return None
+
+
 def _selected_findings(
-    situation: Situation, findings: list[Finding], absence: Fault | None, now: datetime
+    situation: Situation, findings: list[Finding], absence: Fault | None, running: RunningChange | None, now: datetime
 ) -> list[Finding]:
     """Return the findings to report, with their causes and waivers. A split cluster is always reported."""
     selection = situation.run.selection
@@ -147,7 +158,9 @@ def _selected_findings(
         findings = backups.with_restore_advice(findings, situation.evidence)
     if absence:
         findings = with_absence(findings, absence, situation.state)
-    findings = with_unfinished(with_restarts(findings, situation.evidence), situation.evidence)
+    findings = with_unfinished(
+        with_restarts(findings, replace(situation.evidence, running=running)), situation.evidence
+    )
     expired = (finding for finding in waivers.expired_waivers(cluster, now.date()) if selection.selects(finding.code))
     findings = [*waivers.waive(findings, cluster, now.date()), *expired]
     # A finding that was not selected is still shown if it is the cause of another finding.

@@ -4,7 +4,6 @@ from dataclasses import replace
 
 from nornir.core import Nornir
 
-from nornir_etcd.checks import restarting
 from nornir_etcd.checks.certificates import exposure
 from nornir_etcd.checks.data import encryption
 from nornir_etcd.checks.members.data import HASH_CODE
@@ -22,7 +21,6 @@ from nornir_etcd.observe.encryption import observe_encryption
 from nornir_etcd.observe.exposure import observe_exposures
 from nornir_etcd.observe.logs import observe_milestones
 from nornir_etcd.observe.peers import observe_unlisted
-from nornir_etcd.observe.running import observe_running_change
 from nornir_etcd.plan.corruption import needs_snapshots
 from nornir_etcd.plan.data.exchange import in_present_modes
 from nornir_etcd.signers.store import store_of
@@ -86,13 +84,6 @@ def read_encryption_state(command: Command, situation: Situation) -> Situation:
         return situation
     counts = encryption.last_encryption_counts(situation.backups)
     return replace(situation, encryption=observe_encryption(situation.nr, situation.state, counts))
-
-
-def read_running_change(command: Command, situation: Situation) -> Situation:
-    """Add which members another run is restarting, if the command checks for that."""
-    if restarting.check not in command.checks:
-        return situation
-    return replace(situation, running=observe_running_change(situation.nr, situation.state))
 
 
 def _observe_for_command(

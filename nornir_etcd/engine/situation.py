@@ -26,7 +26,6 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.night import NightRecord
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.model.running import RunningChange
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.pki.certificate import only_certificates
 from nornir_etcd.pki.store_content import StoreContent
@@ -56,7 +55,6 @@ class Situation:
         keeps_releases: whether the checks accept the previous release on a member that is not upgraded yet.
         backups: the newest backups; None if the store was not read.
         night: the workspace's record of the last `nightly` run; None if there is none, or it was not read.
-        running: the change that another run is making; None if there is none, or it was not read.
         encryption: the API servers' keys and a sample of values; None if they were not read.
     """
 
@@ -72,7 +70,6 @@ class Situation:
     keeps_releases: bool = False
     backups: Maybe[NewestBackups] | None = None
     night: NightRecord | None = None
-    running: RunningChange | None = None
     encryption: EncryptionState | None = None
 
     @property
@@ -129,7 +126,6 @@ class Situation:
             client,
             backups=self.backups,
             night=self._last_night(),
-            running=self.running,
             uneditable=uneditable,
             left_out=skipped_codes,
             has_selection=bool(self.run.selection.check),

@@ -24,6 +24,7 @@ from nornir.core import Nornir
 
 from nornir_etcd.etcd.answers import Scrape
 from nornir_etcd.etcd.http_ports import NoHttp
+from nornir_etcd.etcd.metrics import read_metrics
 from nornir_etcd.etcd_client.http_route import forget_flags, remember_flags
 from nornir_etcd.etcd_client.route import KeptSession, switch_to_tunnel
 from nornir_etcd.exceptions import argument
@@ -124,16 +125,12 @@ def _observe_once(  # noqa: PLR0913 - one keyword for each part
             )
             direct = dict(endpoints)
             examined = None
-            if (
-                deep
-                and measure
-                and ssh
-                and (first_scrapes := _take_first_scrapes(nr, cluster, endpoints, scrapes, kept))
-            ):
-                scrapes |= (
-                    first_scrapes  # The second scrapes follow after the hosts are read, so that some time passes.
-                )
-            elif deep and all(map(_is_clearly_healthy, direct.values())):
+            hashed: Endpoints = {}
+            is_settled = deep and all(map(_is_clearly_healthy, direct.values()))
+            if deep and measure and ssh and (first := _take_first_scrapes(nr, cluster, endpoints, scrapes, kept)):
+                scrapes |= first  # The second scrapes follow after the hosts are read, so that some time passes.
+                hashed = add_hashes(_with_metrics(direct, first)) if is_settled else {}
+            elif is_settled:
                 examined = add_hashes(_query_deeper(nr, cluster, direct, scrapes if measure else None, kept))
         hosts = reading.result()
         if ssh:
@@ -147,11 +144,19 @@ def _observe_once(  # noqa: PLR0913 - one keyword for each part
         if examined is not None and endpoints == direct:  # Reading the hosts has not changed any member's answers.
             unanswered = {name: endpoint for name, endpoint in examined.items() if isinstance(endpoint.probes, NoHttp)}
             endpoints = examined | _query_deeper(nr, cluster, unanswered, scrapes if measure else None, kept)
+        elif hashed and endpoints == direct:
+            endpoints = _query_deeper(nr, cluster, hashed, scrapes, kept)
         elif deep:
             endpoints = add_hashes(_query_deeper(nr, cluster, endpoints, scrapes if measure else None, kept))
     replacing = [name for name, host in hosts.items() if not isinstance(host.data, Unknown) and host.data.is_replacing]
     new_writes = run_on_hosts(nr, read_new_writes, hosts=replacing, cluster=cluster)
     return ClusterObservation(taken_at=time.time(), hosts=hosts, endpoints=endpoints, new_writes=new_writes)
+
+
+def _with_metrics(endpoints: Endpoints, scrapes: Mapping[str, Scrape]) -> Endpoints:
+    return endpoints | {
+        name: endpoints[name]._replace(metrics=read_metrics(scrape)) for name, scrape in scrapes.items()
+    }
 
 
 def _is_clearly_healthy(endpoint: EndpointObservation) -> bool:

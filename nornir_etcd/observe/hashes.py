@@ -47,7 +47,7 @@ Hashes = Mapping[str, Maybe[HashKv]]
 
 
 def with_hashes(nr: Nornir, cluster: Cluster, endpoints: Endpoints) -> dict[str, EndpointObservation]:
-    """Return the observations with hashes, after `examine` has read the metrics of those members that it can reach."""
+    """Return the observations with hashes, except those that already say why there is none. Read the metrics first."""
     reached = {name: endpoint for name, endpoint in endpoints.items() if endpoint.hash is NOT_READ}
     statuses = {name: status for name, endpoint in reached.items() if (status := known_status(endpoint))}
     hashes: dict[str, Maybe[HashKv]] = {

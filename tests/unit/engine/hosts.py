@@ -46,7 +46,7 @@ def _hosts(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(reading, "observe", lambda *_, **__: world.observe())
     monkeypatch.setattr(type(store_of(world.cluster)), "read", lambda *_, **__: world.store)
     monkeypatch.setattr("nornir_etcd.engine.reading.observe_exposures", lambda *_, **__: {})
-    monkeypatch.setattr(reading, "observe_running_change", lambda *_: None)
+    monkeypatch.setattr("nornir_etcd.engine.outcome.observe_running_change", lambda *_: None)
     monkeypatch.setattr(changes, "observe_registry", lambda _nr, _cluster, observation, _hosts: observation)
     monkeypatch.setattr("nornir_etcd.runbooks.commands.upgrade.observe_v2store", lambda *_: {})
     monkeypatch.setattr(changes, "check_files_writable", lambda *_: [])
