@@ -144,7 +144,8 @@ def test_an_operator_gets_backups_in_the_workspace_metrics_and_one_mail_for_each
     assert operator.type("systemctl is-failed nornir-etcd-verify") == "failed\n"
     (mail,) = operator.mails_of("nightly")
     assert mail["Subject"].startswith("etcd: REFUSED example: ")
-    assert operator.mails_of("nightly") == []
+    (mail,) = operator.mails_of("nightly")
+    assert "failed again:" in mail.get_content()
 
 
 def test_root_gets_the_same_from_systemd_without_a_mail_server_and_from_cron(systemd_lab: Lab) -> None:
@@ -184,8 +185,8 @@ def test_the_page_works_in_its_order_with_a_sudo_password_and_a_wrong_one_alerts
     operator.type("sudo sed -i s/horse/horses/ /etc/default/nornir-etcd")
     # The nightly job is not aborted, because it saves its backup without sudo.
     expected = {
-        "nightly": {"nornirEtcdChecksUnknown", "nornirEtcdVerificationFailed"},
-        "verify": {"nornirEtcdRunAborted", "nornirEtcdVerificationFailed"},
+        "nightly": {"nornirEtcdChecksUnknown", "nornirEtcdNightlyFailed"},
+        "verify": {"nornirEtcdRunAborted", "nornirEtcdVerificationFailed", "nornirEtcdNightlyFailed"},
     }
     for job, alerts in expected.items():
         (mail,) = operator.mails_of(job)
