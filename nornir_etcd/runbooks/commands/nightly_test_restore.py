@@ -46,7 +46,7 @@ def run_nightly_test_restore(
     except BackupNotTested as obstacle:  # Nothing is wrong with the cluster, so the other parts still run.
         announce("step-finished", step=TEST_RESTORE_STEP.id, status=StepStatus.SKIPPED.value)
         step = TEST_RESTORE_STEP.model_copy(update={"status": StepStatus.SKIPPED})
-        skipped = Fault(obstacle.found or obstacle.thing, obstacle.remedy)
+        skipped = Fault(obstacle.parts[0], obstacle.remedy)
         return report.model_copy(update={"outcome": Outcome.UNCHANGED, "plan": [step]}), skipped
     except NornirEtcdError as failure:
         error = str(failure)
