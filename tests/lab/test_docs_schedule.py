@@ -199,7 +199,8 @@ def test_the_page_works_in_its_order_with_a_sudo_password_and_a_wrong_one_alerts
     assert events.count('"run-finished"') == 1
 
     # cron's copy still has the right password.
-    command = operator.type("tail -n 1 /etc/cron.d/nornir-etcd-verify").split(" ", 6)[-1]
-    operator.type(f"env -i HOME=$HOME sh -c {shlex.quote(command)}", "/")
-    code, output = fired(operator.type(f"cat {METRICS}"), {"nornirEtcdNightlyFailed"}, tmp_path)
+    for job in expected:
+        command = operator.type(f"tail -n 1 /etc/cron.d/nornir-etcd-{job}").split(" ", 6)[-1]
+        operator.type(f"env -i HOME=$HOME sh -c {shlex.quote(command)}", "/")
+    code, output = fired(operator.type(f"cat {METRICS}"), set(), tmp_path)
     assert code == 0, output
