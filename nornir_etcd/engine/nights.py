@@ -43,4 +43,4 @@ def save_night(nr: Nornir, cluster: Cluster, record: NightRecord) -> Iterator[st
         save_record(_workspace_store(nr), path, record)
     except BackupError as error:
         if not is_saved:
-            yield f"{cluster.name}: `verify` will not know of this run, and may not notice if backups stop: {error}"
+            yield f"{cluster.name}: this run was not recorded, so it may go unnoticed if backups stop: {error}"

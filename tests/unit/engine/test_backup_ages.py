@@ -41,6 +41,7 @@ def test_the_newest_backup_and_the_newest_proven_one_are_found(cluster: Cluster)
     for hours in (30, 20, 10):
         backup = Backup(cluster.name, NOW - timedelta(hours=hours))
         store.put(backup.manifest, b"{}")
+        store.put(backup.archive(encrypted=False), b"")
         if hours == 20:
             save_test_restore_result(store, backup, proof)
     found = start_reading_backups(cluster)()

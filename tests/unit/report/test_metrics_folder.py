@@ -68,7 +68,8 @@ def test_the_series_continue_if_verify_and_nightly_take_turns_in_one_file(tmp_pa
     for command in (*VERIFICATIONS, *VERIFICATIONS):
         samples.report(command, full()).save(tmp_path / "etcd.prom")
         series = parsed((tmp_path / "etcd.prom").read_text(encoding="utf-8"))
-        assert {name for name, labels in series if "runbook" in dict(labels)} == {"nornir_etcd_run_info"}
+        own = {name for name, labels in series if dict(labels).get("runbook") == command}
+        assert own == {"nornir_etcd_run_info"}
 
 
 @pytest.mark.parametrize(("first", "second"), list(permutations(VERIFICATIONS)))
@@ -116,11 +117,12 @@ def repaired(command: str) -> Report:
 
 @pytest.mark.costly
 @pytest.mark.parametrize("verification", VERIFICATIONS)
-def test_no_alert_outlasts_the_next_verification(verification: str, tmp_path: Path) -> None:
+def test_only_a_failed_night_outlasts_the_next_verification(verification: str, tmp_path: Path) -> None:
     for command in COMMANDS:
         broken().model_copy(update={"runbook": command}).save(file_of(command, tmp_path))
     repaired(verification).save(file_of(verification, tmp_path))
-    code, output = fired(collected(tmp_path), set(), tmp_path)
+    alerts = {"nornirEtcdNightlyFailed"} if verification == "verify" else set()
+    code, output = fired(collected(tmp_path), alerts, tmp_path)
     assert code == 0, output
 
 
@@ -131,6 +133,7 @@ def test_other_commands_neither_end_an_alert_of_a_verification_nor_count_as_one(
         repaired(command).save(file_of(command, tmp_path))
     alerts = set(re.findall(r"alert: (nornirEtcd\w+)", RULES.read_text(encoding="utf-8")))
     silent = {"nornirEtcdNeverVerified", "nornirEtcdBackupOld", "nornirEtcdBackupNotProven", "nornirEtcdRunAborted"}
+    silent |= {"nornirEtcdNightlyFailed", "nornirEtcdNightlyMissing"}
     code, output = fired(collected(tmp_path), alerts - silent, tmp_path)
     assert code == 0, output
 
@@ -140,7 +143,7 @@ def test_an_aborted_run_keeps_the_alerts_that_depend_on_time(tmp_path: Path) -> 
     for report in (broken(), aborted("verify"), aborted("nightly")):
         report.save(tmp_path / "etcd.prom")
     by_time = ("NotVerified", "BackupOld", "BackupNotProven", "CertificateExpiring", "CaExpiring")
-    alerts = {f"nornirEtcd{name}" for name in ("RunAborted", "VerificationFailed", *by_time)}
+    alerts = {f"nornirEtcd{name}" for name in ("RunAborted", "VerificationFailed", "NightlyFailed", *by_time)}
     code, output = fired(collected(tmp_path), alerts, tmp_path)
     assert code == 0, output
 
@@ -151,7 +154,8 @@ def test_a_verification_in_another_file_does_not_end_the_alert_of_an_aborted_job
     broken().model_copy(update={"runbook": command}).save(tmp_path / "job.prom")
     aborted(command).save(tmp_path / "job.prom")
     repaired("verify").save(tmp_path / "etcd.prom")
-    code, output = fired(collected(tmp_path), {"nornirEtcdRunAborted"}, tmp_path)
+    alerts = {"nornirEtcdRunAborted"} | ({"nornirEtcdNightlyFailed"} if command == "nightly" else set())
+    code, output = fired(collected(tmp_path), alerts, tmp_path)
     assert code == 0, output
 
 
