@@ -1,13 +1,16 @@
 """Creates and updates workspaces: the folders with a user's inventory, templates and runbooks."""
 
 import os
-from collections.abc import Iterator, Mapping
+from codecs import BOM_UTF8
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from functools import partial
 from hashlib import sha256
 from pathlib import Path
 from stat import S_IMODE
-from typing import NamedTuple
+from typing import BinaryIO, NamedTuple
 
+from nornir_etcd.backups.workspace_key import PRIVATE_KEY, missing_key_files
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.definition import TEMPLATE, UNIT_TEMPLATE
 from nornir_etcd.settings.load import WORKSPACE
@@ -19,6 +22,21 @@ PARTS = ("config.yaml", "inventory", "notebooks", "runbooks", "schedule", "templ
 
 SECRET_FOLDERS = ("backups", "certs")
 """Folders in a workspace with private keys and Kubernetes Secrets. Git ignores them."""
+
+IGNORED = (
+    "*.key",
+    "*-key.pem",
+    "id_ecdsa",
+    "id_ed25519",
+    "id_rsa",
+    "/backups/",
+    "/certs/",
+    "nornir.log*",
+    "__pycache__/",
+    ".ipynb_checkpoints/",
+)
+"""The patterns in a workspace's .gitignore."""
+_IGNORED_COMMENT = "# nornir-etcd: private keys, backups and logs do not belong in Git."
 
 _PACKAGE = Path(__file__).resolve().parent
 _SHIPPED = _PACKAGE / "_workspace"  # Only a wheel has this folder. In a source tree, the files are beside the package.
@@ -76,6 +94,8 @@ def change_directory(folder: Path) -> Iterator[None]:
 def create_workspace(directory: Path, files: Mapping[str, str] | None = None) -> None:
     """Create a workspace from the package's files, completely or not at all. No file is ever overwritten.
 
+    It gets a new key for backups. A .gitignore that exists gets the patterns that it lacks.
+
     Args:
         directory: the workspace's folder, which is created if it does not exist.
         files: the text of additional or replacement files, by path.
@@ -83,7 +103,9 @@ def create_workspace(directory: Path, files: Mapping[str, str] | None = None) ->
     Raises:
         InventoryError: files already exist, or cannot be written. The error names them.
     """
-    _create(directory, _shipped_files() | {name: text.encode() for name, text in (files or {}).items()})
+    contents = _shipped_files() | {name: text.encode() for name, text in (files or {}).items()}
+    own = _own_files(directory)
+    apply_update(directory, own._replace(new=contents | own.new))
 
 
 def is_workspace(directory: Path) -> bool:
@@ -101,15 +123,33 @@ def plan_update(directory: Path) -> WorkspaceUpdate:
     unchanged = {name: release for release, digest, name in reversed(released) if digests.get(name) == digest}
     newest = next((release for release, _, _ in reversed(released) if release in unchanged.values()), None)
     removed = {name for release, _, name in released if release == newest} - present.keys()
+    absent = [name for name in files if name not in removed and not os.path.lexists(directory / name)]
+    outdated = [name for name in present if present[name] != files[name]]
+    own = _own_files(directory)
     return WorkspaceUpdate(
-        new={
-            name: content
-            for name, content in files.items()
-            if name not in removed and not os.path.lexists(directory / name)
-        },
-        updates={name: files[name] for name in present if name in unchanged and present[name] != files[name]},
-        kept=[name for name in present if name not in unchanged and present[name] != files[name]],
+        new={name: files[name] for name in absent} | own.new,
+        updates={name: files[name] for name in outdated if name in unchanged} | own.updates,
+        kept=[name for name in outdated if name not in unchanged],
     )
+
+
+def _own_files(directory: Path) -> WorkspaceUpdate:
+    """Return the changes to the files that differ in each workspace: the key for backups, and .gitignore."""
+    new = missing_key_files(directory)
+    path = directory / GIT_IGNORE
+    if not os.path.lexists(path):
+        return WorkspaceUpdate(new | {GIT_IGNORE: _ignore_lines(IGNORED)}, {}, [])
+    with textfile.convert_read_errors(path):
+        content = textfile.read_bytes(path)
+    lines = content.splitlines()
+    missing = [pattern for pattern in IGNORED if pattern.encode() not in lines]
+    # A later line overrules an earlier one, so the user's exceptions, such as `!public.key`, stay last.
+    updates = {GIT_IGNORE: _ignore_lines(missing) + b"\n" + content.removeprefix(BOM_UTF8)} if missing else {}
+    return WorkspaceUpdate(new, updates, [])
+
+
+def _ignore_lines(patterns: Sequence[str]) -> bytes:
+    return "".join(f"{line}\n" for line in (_IGNORED_COMMENT, *patterns)).encode()
 
 
 def _read_normalized(path: Path) -> bytes:
@@ -148,13 +188,25 @@ def _create(directory: Path, contents: Mapping[str, bytes]) -> None:
     try:
         for target, content in files.items():
             target.parent.mkdir(parents=True, exist_ok=True)
-            with target.open("xb") as stream:
+            is_secret = target == directory / PRIVATE_KEY
+            with open(target, "xb", opener=partial(os.open, mode=0o600 if is_secret else 0o666)) as stream:
                 created.append(target)
                 stream.write(content)
+                if is_secret:
+                    _secure(stream, directory)
     except OSError as error:
         for target in created:
             target.unlink(missing_ok=True)
         raise InventoryError(f"{error.filename or directory}: it cannot be written: {error.strerror}") from error
+
+
+def _secure(key: BinaryIO, directory: Path) -> None:
+    """Write a new key to the disk before its public half exists. If root creates it, the workspace's owner gets it."""
+    key.flush()
+    os.fsync(key.fileno())
+    config = directory / "config.yaml"
+    if os.geteuid() == 0 and config.exists():
+        os.fchown(key.fileno(), config.stat().st_uid, config.stat().st_gid)
 
 
 def _shipped_folder() -> Path:

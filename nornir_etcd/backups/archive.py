@@ -1,12 +1,16 @@
-"""Writes and reads a backup's archive as a stream: a tar, compressed with zstd and optionally encrypted with age."""
+"""Writes and reads a backup's archive as a stream: a tar, compressed with zstd and optionally encrypted with age.
 
+An unencrypted archive has its private files in an encrypted archive of the same format, the key archive.
+"""
+
+import io
 import tarfile
 from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from concurrent.futures import Future
-from contextlib import closing, nullcontext, suppress
+from contextlib import AbstractContextManager, closing, nullcontext, suppress
 from pathlib import Path, PurePosixPath
-from typing import NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from nornir_etcd.backups import encryption
 from nornir_etcd.backups.catalogue import list_complete_backups
@@ -17,13 +21,14 @@ from nornir_etcd.backups.stream import CHUNK_BYTES
 from nornir_etcd.backups.unpack import (
     ArchiveUnpacker,
     CreateFile,
+    Write,
     damaged_backup_error,
     files_in,
     tar_header,
     tar_padding,
 )
 from nornir_etcd.exceptions import BackupError
-from nornir_etcd.model.backup_manifest import DATABASE, BackupManifest, File
+from nornir_etcd.model.backup_manifest import DATABASE, KEY_ARCHIVE, BackupManifest, File, KeyArchive
 from nornir_etcd.util.threads import ThreadPool
 from nornir_etcd.util.zstd import ZSTD_OPTIONS, zstd
 
@@ -75,22 +80,9 @@ def save_archive(
         Exception: any error that a source raised.
     """
     path = manifest.backup.archive(encrypted=bool(recipients))
-    files: list[File] = []
-    manifest = manifest.model_copy(update={"recipients": tuple(recipients), "files": (), "archive": None})
-
-    def tar_chunks() -> Iterator[bytes]:
-        nonlocal manifest
-        yield from _source_chunks(manifest, sources, files)
-        manifest = complete(manifest).model_copy(update={"files": tuple(files)})
-        yield _tar_end(manifest)
-
-    with store.writing(path) as stream, closing(_compress(tar_chunks())) as chunks:
+    with store.writing(path) as stream:
         target = _HashedOutput(stream)
-        if recipients:
-            encryption.encrypt(chunks, target, recipients)
-        else:
-            for chunk in chunks:
-                target.write(chunk)
+        manifest = _write_archive(target, manifest, sources, recipients, complete)
     archive = File(name=PurePosixPath(path).name, size=target.size, sha256=target.sha256)
     manifest = manifest.model_copy(update={"archive": archive})
     manifest_path = manifest.backup.manifest
@@ -107,6 +99,47 @@ def save_archive(
             ):
                 store.remove(path)
         raise
+    return manifest
+
+
+def pack_key_archive(
+    manifest: BackupManifest, sources: Iterable[SourceFile], recipients: Sequence[str]
+) -> tuple[SourceFile, KeyArchive]:
+    """Encrypt small files for an unencrypted backup. Return the file for its archive, and the entry for its manifest.
+
+    Raises:
+        BackupError: a key is invalid.
+    """
+    target = io.BytesIO()
+    packed = _write_archive(target, manifest, sources, recipients)
+    content = target.getvalue()
+    entry = KeyArchive(recipients=packed.recipients, files=packed.files)
+    return SourceFile(KEY_ARCHIVE, 0o600, len(content), [content]), entry
+
+
+def _write_archive(
+    target: WritableFile,
+    manifest: BackupManifest,
+    sources: Iterable[SourceFile],
+    recipients: Sequence[str],
+    complete: Callable[[BackupManifest], BackupManifest] = lambda manifest: manifest,
+) -> BackupManifest:
+    """Write an archive, and return the manifest with its files. For the arguments, see `save_archive`."""
+    files: list[File] = []
+    manifest = manifest.model_copy(update={"recipients": tuple(recipients), "files": (), "archive": None})
+
+    def tar_chunks() -> Iterator[bytes]:
+        nonlocal manifest
+        yield from _source_chunks(manifest, sources, files)
+        manifest = complete(manifest).model_copy(update={"files": tuple(files)})
+        yield _tar_end(manifest)
+
+    with closing(_compress(tar_chunks())) as chunks:
+        if recipients:
+            encryption.encrypt(chunks, target, recipients)
+        else:
+            for chunk in chunks:
+                target.write(chunk)
     return manifest
 
 
@@ -135,26 +168,42 @@ def fetch(
     """
     paths: dict[str, Path] = {}
     if folder is None:
-        unpack_archive(store, manifest, identity, lambda _: nullcontext(len), report_progress)
+        unpack_archive(store, manifest, identity, _discard, report_progress)
     else:
         with files_in(folder, paths) as create_file:
             unpack_archive(store, manifest, identity, create_file, report_progress)
     return paths
 
 
-def unpack_archive(
+def unpack_archive(  # noqa: PLR0913 - one key for each archive
     store: Store,
     manifest: BackupManifest,
     identity: Path | None,
     create_file: CreateFile,
     report_progress: Callable[[int], None],
+    *,
+    key_archive_identities: Sequence[Any] = (),
 ) -> None:
-    """Pass each file of a backup to `create_file`, and verify all of it. See `fetch` for the rest."""
+    """Pass each file of a backup to `create_file`, and verify all of it. See `fetch` for the rest.
+
+    With `key_archive_identities`, the files in the key archive are passed too, in place of that archive.
+    """
     keys = encryption.identities_in(identity, manifest.recipients) if manifest.recipients else []
-    with (
-        closing(ArchiveUnpacker(manifest, create_file)) as target,
-        closing(_read_archive(store, manifest, report_progress)) as chunks,
-    ):
+    key_archive = manifest.key_archive if key_archive_identities else None
+    encrypted = bytearray()
+
+    def create_outer_file(name: str) -> AbstractContextManager[Write]:
+        return nullcontext(encrypted.extend) if key_archive and name == KEY_ARCHIVE else create_file(name)
+
+    with closing(_read_archive(store, manifest, report_progress)) as chunks:
+        _unpack(chunks, manifest, keys, create_outer_file)
+    if key_archive:
+        inner = manifest.model_copy(update={"recipients": key_archive.recipients, "files": key_archive.files})
+        _unpack(iter([bytes(encrypted)]), inner, key_archive_identities, create_file)
+
+
+def _unpack(chunks: Iterator[bytes], manifest: BackupManifest, keys: Sequence[Any], create_file: CreateFile) -> None:
+    with closing(ArchiveUnpacker(manifest, create_file)) as target:
         if keys:
             encryption.decrypt(chunks, target, keys)
         else:
@@ -166,7 +215,11 @@ def unpack_archive(
 
 
 def verify_archive(
-    store: Store, manifest: BackupManifest, identity: Path | None, report_progress: Callable[[int], None]
+    store: Store,
+    manifest: BackupManifest,
+    identity: Path | None,
+    report_progress: Callable[[int], None],
+    key_archive_identities: Sequence[Any] = (),
 ) -> bool:
     """Verify the checksum of a backup's archive, and the checksums of the files in it if they can be decrypted.
 
@@ -175,6 +228,7 @@ def verify_archive(
         manifest: the backup's manifest.
         identity: the file with the private key. If None, only the archive of an encrypted backup is verified.
         report_progress: called with the number of bytes of the archive that have been read.
+        key_archive_identities: the private keys for its key archive. Without them, only its checksum is verified.
 
     Returns:
         Whether the files in the archive were verified, too.
@@ -186,8 +240,12 @@ def verify_archive(
         for _ in _read_archive(store, manifest, report_progress):
             pass
         return False
-    fetch(store, manifest, identity, None, report_progress)
+    unpack_archive(store, manifest, identity, _discard, report_progress, key_archive_identities=key_archive_identities)
     return True
+
+
+def _discard(_name: str) -> AbstractContextManager[Write]:
+    return nullcontext(len)
 
 
 def _read_archive(store: Store, manifest: BackupManifest, report_progress: Callable[[int], None]) -> Generator[bytes]:

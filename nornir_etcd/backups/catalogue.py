@@ -233,7 +233,7 @@ def read_newest_backups(store: Store, cluster: str, peer_urls: Iterable[str] = (
         ages = ages._replace(history=_read_history(store, cluster, names, peer_urls))
     for manifest in ages.history.manifests[-1:]:
         if manifest.backup in complete[-1:] and manifest.archive:
-            return ages._replace(path=manifest.path_in(store.place), size=manifest.archive.size)
+            return ages._replace(path=manifest.path_in(store.place), size=manifest.archive.size, lacks=manifest.lacks)
     return ages
 
 

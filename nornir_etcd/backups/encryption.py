@@ -17,11 +17,14 @@ from nornir_etcd.exceptions import BackupDamaged, BackupError, InventoryError, P
 from nornir_etcd.pki import pem
 from nornir_etcd.settings.problems import short_repr
 from nornir_etcd.signers import private_files
+from nornir_etcd.util.escape import printable
 from nornir_etcd.util.textfile import decode_text
 
 IDENTITY_SETTING = "etcd_backup_identity"
 UNDECRYPTABLE = "the archive cannot be decrypted"
 _PRIVATE_KEY_PREFIX = "AGE-SECRET-KEY-"
+_AGE_KEY_LENGTH = 62
+_NAME_LENGTH = 16
 
 
 def encrypt(chunks: Iterable[bytes], target: WritableFile, recipients: Sequence[str]) -> None:
@@ -82,27 +85,70 @@ def identities_in(path: Path | None, recipients: Sequence[str]) -> list[Any]:
     expected = f"the private key of {' or '.join(recipients) or 'one of its recipients'}"
     if path is None:
         raise BackupError("the backup is encrypted", remedy=f"set {IDENTITY_SETTING} to a file with {expected}")
-    unusable = partial(BackupError, f"{IDENTITY_SETTING} {path}", expected=expected)
+    subject = f"{IDENTITY_SETTING} {path}"
+    keys = read_private_keys(path, subject=subject, expected=expected)
+    if recipients and not {_without_comment(recipient) for recipient in recipients} & keys.keys():
+        raise BackupError(subject, expected=expected, found=f"that of {' and '.join(keys)}")
+    return list(keys.values())
+
+
+def read_private_keys(
+    path: Path, passphrase: str | None = None, *, subject: str = "", expected: str = "a private key"
+) -> dict[str, Any]:
+    """Return the private keys in a file of age-keygen or an SSH key, by their public keys.
+
+    Args:
+        path: the file.
+        passphrase: the passphrase, if it is an SSH key that has one.
+        subject: what an error calls the file; by default its path.
+        expected: what an error says that the file should contain.
+
+    Raises:
+        BackupError: the file has no usable key.
+        PkiError: others can read the file.
+    """
+    subject = subject or str(path)
+    unusable = partial(BackupError, subject, expected=expected)
     with file_errors(path):
         content = private_files.read_private_file(path, secret=True)
     if content is None:
         raise unusable(found="no file", remedy="put the key there")
     try:
         text = pem.to_pem(content, path)
-        keys = _ssh_key(text) if text else _age_keys(decode_text(content, path))
+        return _ssh_key(text, passphrase) if text else _age_keys(decode_text(content, path))
     except TypeError:  # cryptography's error for a missing passphrase
         copy = f"cp {shlex.quote(str(path))} NEWKEY && ssh-keygen -p -N '' -f NEWKEY"
         raise unusable(
             found="one with a passphrase", remedy=f"set {IDENTITY_SETTING} to a copy without it: {copy}"
         ) from None
     except InventoryError as error:
-        raise BackupError(f"{IDENTITY_SETTING} {error}") from None
+        raise BackupError(str(error).replace(str(path), subject, 1)) from None
     except (pyrage.IdentityError, ValueError, UnsupportedAlgorithm, PkiError):
         remedy = "use the file of age-keygen, or an SSH key without a passphrase"
         raise unusable(found="no usable key", remedy=remedy) from None
-    if recipients and not {_without_comment(recipient) for recipient in recipients} & keys.keys():
-        raise unusable(found=f"that of {' and '.join(keys)}")
-    return list(keys.values())
+
+
+def public_keys_in(path: Path) -> list[str]:
+    """Return the public halves of the private keys in a file. For errors, see `read_private_keys`."""
+    return list(read_private_keys(path))
+
+
+def checked_recipient(key: str, source: object) -> str:
+    """Return a public key without its comment, or raise BackupError if age does not take it.
+
+    The error names `source`, and does not show the text, which may be a private key.
+    """
+    try:
+        _parse_recipient(key)
+    except BackupError:
+        raise BackupError(str(source), expected="a public key: age1..., ssh-ed25519 ... or ssh-rsa ...") from None
+    return _without_comment(key)
+
+
+def short_name(recipient: str) -> str:
+    """Return the end of a public key, which is enough to recognise it. An RSA key has 500 characters and more."""
+    kind, _, key = recipient.rpartition(" ")
+    return printable(f"{kind[:_NAME_LENGTH]} ...{key[-_NAME_LENGTH:]}" if kind else key[:_AGE_KEY_LENGTH])
 
 
 def _age_keys(text: str) -> dict[str, Any]:
@@ -118,13 +164,18 @@ def _age_keys(text: str) -> dict[str, Any]:
     return {str(key.to_public()): key for key in keys}
 
 
-def _ssh_key(text: bytes) -> dict[str, Any]:
+def _ssh_key(text: bytes, passphrase: str | None) -> dict[str, Any]:
     """Return `{public key: private key}` for an SSH key in PEM or OpenSSH format.
 
     The key is converted first, because age itself reads fewer formats.
     """
     load = ssh.load_ssh_private_key if b"BEGIN OPENSSH" in text else ssh.load_pem_private_key
-    key = load(text, None)
+    try:
+        key = load(text, None)
+    except TypeError:  # The key has a passphrase.
+        if not passphrase:
+            raise
+        key = load(text, passphrase.encode())
     name = key.public_key().public_bytes(ssh.Encoding.OpenSSH, ssh.PublicFormat.OpenSSH).decode()
     content = key.private_bytes(ssh.Encoding.PEM, ssh.PrivateFormat.OpenSSH, ssh.NoEncryption())
     return {_without_comment(name): pyrage.ssh.Identity.from_buffer(content)}

@@ -20,6 +20,7 @@ from nornir_etcd.backups.signatures import HEAD_BYTES, container_format, describ
 from nornir_etcd.backups.stream import CHUNK_BYTES, GIB, Stream, over_limit_error, temporary_copy, truncated_file_error
 from nornir_etcd.etcd.database import Meta, file_reader, is_etcd_database, read_meta
 from nornir_etcd.exceptions import BackupDamaged, BackupError
+from nornir_etcd.model.backup_manifest import KEY_ARCHIVE
 from nornir_etcd.util.textfile import similar_file_hint
 
 MAX_DATABASE_BYTES = 128 * GIB
@@ -164,7 +165,7 @@ class _SnapshotSearch:
                 return
         for path in _files_below(folder, self._name):
             self._file_count += 1
-            if not _is_temporary_database(str(path)):
+            if not _is_skipped(str(path)):
                 with file_errors(path):
                     self.search_file(path, f"{shown_path(str(path.relative_to(folder)))} in {self._name}")
 
@@ -212,7 +213,7 @@ class _SnapshotSearch:
                 self._file_count += 1
                 if self._file_count > MAX_FILES:
                     raise too_many_files_error(self._name)
-                is_read = not _is_temporary_database(file.path) and self.search_stream(file.content, layers)
+                is_read = not _is_skipped(file.path) and self.search_stream(file.content, layers)
                 if reads_all and not is_read:
                     self._other_bytes += file.size
                 if self._other_bytes > MAX_OTHER_BYTES:
@@ -258,10 +259,15 @@ def _meta_page(head: bytes) -> Meta | None:
         return None
 
 
-def _is_temporary_database(path: str) -> bool:
-    """Return whether a path is a temporary database in member/snap, which etcd was receiving or defragmenting."""
+def _is_skipped(path: str) -> bool:
+    """Return whether a file is not searched, judging by its path.
+
+    A backup's key archive has no database, and would need a key. In member/snap, etcd has temporary databases while it
+    receives or defragments one.
+    """
     folder, _, name = path.rpartition("/")
-    return f"/{folder}".endswith("/member/snap") and (name.endswith(".snap.db") or name.startswith(("db.tmp", "tmp")))
+    is_temporary = name.endswith(".snap.db") or name.startswith(("db.tmp", "tmp"))
+    return name == KEY_ARCHIVE or (is_temporary and f"/{folder}".endswith("/member/snap"))
 
 
 def _files_below(folder: Path, name: str) -> list[Path]:

@@ -151,8 +151,10 @@ def breaks_before(stored: ClusterStore, backups: Iterable[Backup]) -> list[Linea
     return [gap for gap in catalogue.read_backup_history(stored.store, stored.cluster).breaks if gap.after < newest]
 
 
-def verify_backup(stored: ClusterStore, backup: Backup, begin: BeginTransfer) -> VerifiedBackup:
-    """Read a backup and verify it.
+def verify_backup(
+    stored: ClusterStore, manifest: BackupManifest, begin: BeginTransfer, key_archive_identities: Sequence[Any] = ()
+) -> VerifiedBackup:
+    """Read a backup and verify it, including the files in its key archive if it can be decrypted with these keys.
 
     Raises:
         BackupError: it is damaged, or cannot be read.
@@ -160,10 +162,10 @@ def verify_backup(stored: ClusterStore, backup: Backup, begin: BeginTransfer) ->
     from nornir_etcd.backups.archive import verify_archive  # noqa: PLC0415 - it loads pyrage and zstd
 
     identity = Path(path) if (path := stored.settings.etcd_backup_identity) else None
-    with catalogue.recording_failure(stored.store, backup, BackupDamaged):
-        manifest = catalogue.read_backup_manifest(stored.store, backup)
+    with catalogue.recording_failure(stored.store, manifest.backup, BackupDamaged):
         size = manifest.archive.size if manifest.archive else 0
-        return VerifiedBackup(size, with_files=verify_archive(stored.store, manifest, identity, begin(size)))
+        with_files = verify_archive(stored.store, manifest, identity, begin(size), key_archive_identities)
+        return VerifiedBackup(size, with_files=with_files)
 
 
 def verify_snapshot(

@@ -119,6 +119,7 @@ def backup_report(newest: Maybe[NewestBackups] | None) -> BackupReport | None:
         proven_at=newest.proof.at if newest.proof else None,
         restore_seconds=newest.proof.seconds if newest.proof else None,
         encryption=None if counts is None else list(counts),
+        lacks=list(newest.lacks),
     )
 
 

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
 from nornir_etcd.apply.certificates.issue import check_signing
-from nornir_etcd.apply.data.backup import check_store
+from nornir_etcd.backups.room import check_store
 from nornir_etcd.checks import preflight
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.exceptions import NornirEtcdError, PkiError

@@ -152,7 +152,7 @@ class ClusterProgress:
     Attributes:
         situation: the latest reading of the cluster.
         plan: the latest plan.
-        preflight: the findings of preflight for that plan.
+        preflight: the findings of preflight for that plan, and those that `Command.concludes` has added.
         applied: the results of all plans so far.
         notes: other information for the operator.
         is_locked_out: whether the plan was refused because the locks could not be taken.

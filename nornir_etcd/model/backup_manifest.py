@@ -23,6 +23,15 @@ DATABASE = "etcd.db"
 """The name of the snapshot in the archive. The file ends with its SHA-256, as with `etcdctl snapshot save`."""
 CONTROLLER = "controller"
 """The folder inside the archive that holds the CAs from the controller."""
+KEY_ARCHIVE = "keys.tar.zst.age"
+"""The file in an unencrypted archive that holds the CAs and the hosts' files, which are always encrypted."""
+V2_KEYS = "v2-keys"
+"""A backup lacks the keys of the v2 API, which etcd does not store in its database."""
+V2_REMEDY = "move their clients to the v3 API, and delete them: https://etcd.io/docs/v3.4/op-guide/v2-migration/"
+UNREAD_FILES = "files"
+"""A backup lacks files that a host has, because they could not be read."""
+NO_KEY = "keys"
+"""A backup lacks the CAs and the hosts' files, because there was no key to encrypt them for."""
 FULL_QUOTA_REMEDY = (
     "if its database fills the quota, restore it with a higher etcd_quota_backend_bytes, then defragment"
 )
@@ -111,6 +120,13 @@ class File(StoredRecord):
     mode: int = 0o600
 
 
+class KeyArchive(StoredRecord):
+    """The description of the file `KEY_ARCHIVE`, which has the same format as an encrypted backup's archive."""
+
+    recipients: tuple[str, ...] = Field(min_length=1)  # the public keys for which it is encrypted
+    files: tuple[File, ...]  # the files in it, in their order
+
+
 class BackedUpMember(StoredRecord):
     """A member of the cluster when the backup was made."""
 
@@ -193,6 +209,8 @@ class BackupManifest(StoredRecord):
     archive: File | None = None  # the archive, named without its folder; None in the copy inside the archive
     releases: tuple[str, ...] = ()  # the releases that the members ran; empty if only `etcd_version` is known
     line: LineageRecord | None = None  # the lineage; None if an earlier release of nornir-etcd saved the backup
+    key_archive: KeyArchive | None = None  # None if the whole archive is encrypted, or has only the database
+    lacks: tuple[str, ...] = ()  # what a restore would miss: `V2_KEYS`, `UNREAD_FILES` or `NO_KEY`
 
     @property
     def peer_urls(self) -> frozenset[str]:

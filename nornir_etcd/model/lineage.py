@@ -205,6 +205,7 @@ class NewestBackups(NamedTuple):
         failed: the newest backup that could not be restored, with the record of that, unless a newer one has passed.
         in_future: the backups that are dated in the future. They only count as the newest if there are no others.
         night: the store's record of the last run of `nightly`.
+        lacks: what the newest backup lacks, as in its manifest.
     """
 
     begun: datetime | None = None
@@ -215,6 +216,7 @@ class NewestBackups(NamedTuple):
     failed: tuple[Backup, RestoreTestFailure] | None = None
     in_future: tuple[Backup, ...] = ()
     night: NightRecord | None = None
+    lacks: tuple[str, ...] = ()
 
 
 def break_reason(previous: BackupManifest, present: CurrentData) -> str:

@@ -38,8 +38,8 @@ def backup(
     """Save a backup of each cluster. Changes nothing on the hosts.
 
     Streams a follower's database to the store (etcd_backup_store). Works with every cluster that has a quorum, even if
-    another tool manages it. An encrypted backup (etcd_backup_recipients) also has what a new machine needs: CAs with
-    their keys, manifests and the API servers' encryption configuration. Afterwards, old backups are removed
-    (etcd_backup_keep_*).
+    another tool manages it. The backup also has what the data needs, always encrypted: the CAs with their keys, the
+    manifests, sa.key and the API servers' encryption configuration. With etcd_backup_recipients, the database is
+    encrypted too. Afterwards, old backups are removed (etcd_backup_keep_*).
     """
     return run(backup, locals())

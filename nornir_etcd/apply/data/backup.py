@@ -1,8 +1,7 @@
-"""Saves a backup of a cluster: a member's database and, in an encrypted backup, the files to rebuild its hosts."""
+"""Saves a backup of a cluster: a member's database and, always encrypted, the files to rebuild its hosts."""
 
 import time
-from collections.abc import Callable, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict, replace
 from datetime import datetime, timezone
 from pathlib import PurePosixPath
@@ -12,11 +11,10 @@ from nornir.core.inventory import Host
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.data.database import DatabaseStream, stream_database
-from nornir_etcd.apply.data.host_files import PrivateFile, read_controller_files, read_files_of_hosts
+from nornir_etcd.apply.data.private_content import kubernetes_notes, read_private_content, with_private_content
 from nornir_etcd.apply.data.snapshot_facts import SnapshotFacts
 from nornir_etcd.backups.archive import SourceFile, save_archive
-from nornir_etcd.backups.catalogue import list_complete_backups, read_backup_history, read_backup_manifest, save_record
-from nornir_etcd.backups.folder import NO_SPACE_REMEDY, RESERVE_BYTES
+from nornir_etcd.backups.catalogue import list_complete_backups, read_backup_history, save_record
 from nornir_etcd.backups.retention import RetentionPolicy, prune_backups
 from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.etcd.metrics import read_metrics
@@ -24,6 +22,7 @@ from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import BackupError, EtcdError
 from nornir_etcd.model.backup_manifest import (
     DATABASE,
+    V2_KEYS,
     BackedUpMember,
     Backup,
     BackupManifest,
@@ -38,15 +37,12 @@ from nornir_etcd.model.member_state import MemberState, known_status
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
 from nornir_etcd.model.paths import KEY_MODE
 from nornir_etcd.observe.metrics import observe_metrics
-from nornir_etcd.pki.store_content import CA_KEYS
+from nornir_etcd.observe.v2_keys import has_v2_keys, may_serve_v2
 from nornir_etcd.report.figures import plural, size
 from nornir_etcd.report.model import BackupReport
-from nornir_etcd.settings import Settings
 from nornir_etcd.ssh.tunnel import existing_tunnel
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
-
-GOOD_COMPRESSION = 0.1
-"""The share of its size that a database keeps if it compresses well. Encrypted values do not compress at all."""
+from nornir_etcd.util.threads import ThreadPool
 
 
 class SavedBackup(NamedTuple):
@@ -87,7 +83,12 @@ class SavedBackup(NamedTuple):
     def report(self) -> BackupReport:
         """The backup's entry for a report."""
         return BackupReport(
-            newest_at=self.manifest.created_at, id=self.id, path=self.path, size=self.size, problems=list(self.problems)
+            newest_at=self.manifest.created_at,
+            id=self.id,
+            path=self.path,
+            size=self.size,
+            problems=list(self.problems),
+            lacks=list(self.manifest.lacks),
         )
 
     @property
@@ -102,12 +103,13 @@ class SavedBackup(NamedTuple):
         name = self.manifest.cluster
         older = ", ".join(sorted({PurePosixPath(path).name.partition(".")[0] for path in self.removed}))
         archive = f"{self.path} ({size(self.size)})"
+        lack = ", without the keys of the v2 API," if V2_KEYS in saved.lacks else ""
         command = f"`nornir-etcd restore --backup {self.id} --hosts {saved.member}`"
         advice = f"to restore it on all members, run {command} (--hosts only selects the cluster)"
         if not self.has_mutual_tls:
             advice = "`nornir-etcd restore` needs a cluster with mutual TLS; for this one, use etcd's own tools"
         return (
-            f"{name}: saved {plural(saved.keys, 'key')} at revision {saved.revision} in {archive}",
+            f"{name}: saved {plural(saved.keys, 'key')} at revision {saved.revision}{lack} in {archive}",
             f"{name}: {advice}",
             *((f"{name}: removed older backups: {older}",) if older else ()),
             *(f"{name}: {warning}" for warning in saved.warnings),
@@ -130,8 +132,9 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
     The data goes to the store as it arrives. It has every write that was confirmed before, which requires a quorum and
     a member that votes. Nothing is changed on the hosts. Run it on one host of the cluster.
 
-    An encrypted backup also has the CAs with their keys, the manifests and the API servers' encryption configuration,
-    unless etcd_backup_content is `database`.
+    It also has the CAs with their keys, the manifests, sa.key and the API servers' encryption configuration, unless
+    etcd_backup_content is `database`. These files are always encrypted: without etcd_backup_recipients, for the
+    workspace's key and the SSH login key.
 
     If the data does not descend from the earlier backups, the new backup records that break (`manifest.line.breaks`).
 
@@ -152,44 +155,96 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
         EtcdError: the member does not answer, there is no quorum, or the stream ended early.
         BackupError: the store does not work.
         PkiError: the controller has no client certificate, or its CAs cannot be read.
-        RemoteError: the tunnel to the member cannot be opened, or a file on a host cannot be read.
+        RemoteError: the tunnel to the member cannot be opened.
     """
-    member = cluster.member(task.host.name)
-    settings = member.settings
-    store = backup_store(member.settings)
+    settings = cluster.member(task.host.name).settings
+    store = backup_store(settings)
     if task.is_dry_run(dry_run):
         return Result(task.host, changed=True, diff=f"+ {store.place}/{cluster.name}: a backup\n")
-    files, notes = _read_private_files(task, cluster, task.nornir.inventory.hosts if hosts is None else hosts)
-    history = _read_history(store, cluster)
+    job = _BackupJob(task, cluster, observation, task.nornir.inventory.hosts if hosts is None else hosts, store)
     try:
-        client = etcd_client(task.host, task.nornir.config, member)
-        state = _sender_state(task, cluster, observation)
-        created_at, misdated = _await_unused_time(store, cluster.name)
-        if misdated:
-            save_record(store, Backup(cluster.name, created_at).order, MisdatedBackups(ids=misdated))
-        timeout = settings.etcd_snapshot_timeout
-        request_timeout = settings.etcd_timeout
-        with stream_database(client, timeout=timeout, patience=request_timeout, report_progress=tell) as database:
-            snapshot = SnapshotFacts(cluster, member.name, database, history, observation, accept_new_line)
-            manifest = _backup_manifest(created_at, cluster, state, database)
-            manifest = manifest.model_copy(update={"releases": _running_releases(observation)})
-            sources = [SourceFile(DATABASE, KEY_MODE, database.size, snapshot.chunks())]
-            sources += [SourceFile(file.name, file.mode, len(file.content), [file.content]) for file in files]
-            manifest = save_archive(store, manifest, sources, settings.etcd_backup_recipients, snapshot.describe)
+        manifest, notes = _save(job, tell, accept_new_line=accept_new_line)
     except EtcdError as error:
         if (tunnel := existing_tunnel(task.host)) and (trouble := tunnel.last_error()):
             raise trouble from error
         raise
     removed, problems = _prune(store, cluster.name, RetentionPolicy.from_settings(settings))
-    if isinstance(history, Unknown):
-        notes.append(f"{cluster.name}: it is unknown whether this backup continues the ones before: {history.reason}")
-    elif snapshot.breaks:
-        notes.insert(0, _break_note(cluster, snapshot.breaks, is_accepted=accept_new_line))
-    if misdated:
-        problem = f"backup {misdated[-1]} is dated later than this one, although it is older"
-        notes.append(f"{cluster.name}: {problem}; check the clock of this machine, and of the one that saved it")
     saved = SavedBackup(manifest, store.place, (*notes, *problems), removed, cluster.has_mutual_tls, problems)
     return Result(task.host, changed=True, diff=saved.diff, result=saved)
+
+
+class _BackupJob(NamedTuple):
+    """The arguments of `save_backup`, with the cluster's store."""
+
+    task: Task
+    cluster: Cluster
+    observation: ClusterObservation | None
+    hosts: Mapping[str, Host]
+    store: Store
+
+
+def _save(
+    job: _BackupJob, report_progress: Callable[[int, int], None], *, accept_new_line: bool
+) -> tuple[BackupManifest, list[str]]:
+    """Stream the database of the task's host to the store. Return the manifest, and the notes about the backup."""
+    task, cluster, observation, hosts, store = job
+    member = cluster.member(task.host.name)
+    settings = member.settings
+    with ThreadPool(1, "host files") as pool:
+        reading = pool.submit(read_private_content, task, cluster, hosts)
+        history = _read_history(store, cluster)
+        client = etcd_client(task.host, task.nornir.config, member)
+        state = _sender_state(task, cluster, observation)
+        v2_keys = _read_v2_keys(job, state)
+        content = reading.result()
+    created_at, misdated = _await_unused_time(store, cluster.name)
+    if misdated:
+        save_record(store, Backup(cluster.name, created_at).order, MisdatedBackups(ids=misdated))
+    lacks = (*content.lacks, V2_KEYS) if v2_keys is True else content.lacks
+    timeout = settings.etcd_snapshot_timeout
+    with stream_database(
+        client, timeout=timeout, patience=settings.etcd_timeout, report_progress=report_progress
+    ) as database:
+        snapshot = SnapshotFacts(cluster, member.name, database, history, observation, accept_new_line)
+        manifest = _backup_manifest(created_at, cluster, state, database)
+        manifest = manifest.model_copy(update={"releases": _running_releases(observation), "lacks": lacks})
+        manifest, files = with_private_content(manifest, content)
+        sources = [SourceFile(DATABASE, KEY_MODE, database.size, snapshot.chunks()), *files]
+        manifest = save_archive(store, manifest, sources, settings.etcd_backup_recipients, snapshot.describe)
+    notes = [*_lineage_notes(snapshot, misdated), *content.notes]
+    if snapshot.has_kubernetes:
+        notes += kubernetes_notes(content, cluster.name)
+    if isinstance(v2_keys, Unknown):
+        notes.append(f"{cluster.name}: no backup has keys of the v2 API, and it could not be asked: {v2_keys.reason}")
+    return manifest, notes
+
+
+def _read_v2_keys(job: _BackupJob, sender: MemberState) -> Maybe[bool]:
+    """Return whether the cluster has keys of the v2 API. The result is only unknown if that API is known to be on."""
+    states = [sender]
+    if job.observation:
+        others = (member for member in job.cluster.members if member.name in job.hosts)
+        states += [MemberState.of(member, job.observation.hosts[member.name]) for member in others]
+    enabled = next((state for state in states if state.has_switch("enable-v2")), None)
+    asked = enabled or sender
+    if not may_serve_v2(asked):
+        return False
+    host = job.hosts.get(asked.name, job.task.host)
+    answer = has_v2_keys(host, job.task.nornir.config, job.cluster.member(asked.name))
+    return answer if enabled else answer is True
+
+
+def _lineage_notes(snapshot: SnapshotFacts, misdated: tuple[str, ...]) -> Iterator[str]:
+    """Yield notes on how a new backup relates to the earlier ones."""
+    cluster = snapshot.cluster
+    if isinstance(snapshot.history, Unknown):
+        reason = snapshot.history.reason
+        yield f"{cluster.name}: it is unknown whether this backup continues the ones before: {reason}"
+    elif snapshot.breaks:
+        yield _break_note(cluster, snapshot.breaks, is_accepted=snapshot.accept_new_line)
+    if misdated:
+        problem = f"backup {misdated[-1]} is dated later than this one, although it is older"
+        yield f"{cluster.name}: {problem}; check the clock of this machine, and of the one that saved it"
 
 
 def _running_releases(observation: ClusterObservation | None) -> tuple[str, ...]:
@@ -227,45 +282,6 @@ def _break_note(cluster: Cluster, breaks: tuple[LineageBreak, ...], *, is_accept
     return f"{cluster.name}: this backup starts a new line: its data does not continue {break_text(breaks)}; {remedy}"
 
 
-def check_store(settings: Settings, cluster: str, database: int) -> None:
-    """Check that a backup can be saved: the store answers and, if it is a folder, has enough space.
-
-    Args:
-        settings: the cluster's settings.
-        cluster: name of the cluster.
-        database: size of the database in bytes.
-
-    Raises:
-        BackupError: the store does not work, or has too little space.
-    """
-    store = backup_store(settings)
-    saved_backups = list_complete_backups(store, cluster)
-    free = store.room(cluster)
-    if free is None:
-        return
-    previous = None
-    with suppress(BackupError):  # `backup check` reports a damaged manifest.
-        previous = read_backup_manifest(store, saved_backups[-1]) if saved_backups else None
-    needed = estimate_archive_size(database, previous) + RESERVE_BYTES
-    if free < needed:
-        expected = f"{size(needed)} free for a backup"
-        raise BackupError(store.place, expected=expected, found=size(free), remedy=NO_SPACE_REMEDY)
-
-
-def estimate_archive_size(database: int, previous: BackupManifest | None) -> int:
-    """Return about how many bytes the backup of a database of this size needs.
-
-    As much data as the previous backup had compresses as it did then. For the rest, the estimate is low, so as not to
-    refuse a backup that would fit. If it does not fit after all, the store stops it before the disk is full.
-    """
-    previous_size = sum(file.size for file in previous.files if file.name == DATABASE) if previous else 0
-    if not (previous and previous.archive and previous_size):
-        return round(database * GOOD_COMPRESSION)
-    ratio = previous.archive.size / previous_size
-    growth = max(0, database - previous_size)
-    return round((database - growth) * ratio + growth * min(ratio, GOOD_COMPRESSION))
-
-
 def _await_unused_time(store: Store, cluster: str) -> tuple[datetime, tuple[str, ...]]:
     """Return the current time in whole seconds, which names a backup, and the IDs of the backups with later dates.
 
@@ -285,23 +301,6 @@ def _prune(store: Store, cluster: str, keep: RetentionPolicy) -> tuple[tuple[str
     except BackupError as error:
         return tuple(removed), (f"{cluster}: older backups were not removed: {error}",)
     return tuple(removed), ()
-
-
-def _read_private_files(task: Task, cluster: Cluster, hosts: Mapping[str, Host]) -> tuple[list[PrivateFile], list[str]]:
-    """Read the files that a backup holds besides the database. Return them, and notes about missing files."""
-    settings = cluster.members[0].settings
-    if settings.etcd_backup_content == "database" or not cluster.declared:
-        return [], []
-    if not settings.etcd_backup_recipients:
-        remedy = "set etcd_backup_recipients to encrypt backups, and to include CAs, host files and encryption keys"
-        return [], [f"{cluster.name}: the backup has only the database; {remedy}"]
-    files, notes = read_files_of_hosts(hosts, task.nornir.config, cluster)
-    files += read_controller_files(cluster)
-    has_ca = any(host.tls(port) == "mutual" for host in cluster.members for port in ("client", "peer"))
-    if has_ca and not any(PurePosixPath(file.name).name in CA_KEYS for file in files):
-        reason = f"neither {settings.generate_certs_dir} nor the hosts have one"
-        notes.append(f"{cluster.name}: the backup has no private key of a CA: {reason}")
-    return files, notes
 
 
 def _backup_manifest(

@@ -1,5 +1,6 @@
 """Reads the files that a new machine needs to take a host's place: CAs with their keys, manifests, encryption keys."""
 
+import posixpath
 import re
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
@@ -69,9 +70,14 @@ def is_ca_file(name: str) -> bool:
     return name == TRUST or re.sub("^authorities/[^/]+/", "", name) in {CA_CERTIFICATES[0], CA_KEYS[0]}
 
 
+def is_token_key(name: str) -> bool:
+    """Return whether a file in a backup is a key for the tokens of service accounts."""
+    return posixpath.basename(name) in _SERVICE_ACCOUNTS
+
+
 def read_files_of_hosts(
     hosts: Mapping[str, Host], config: Config, cluster: Cluster
-) -> tuple[list[PrivateFile], list[str]]:
+) -> tuple[list[PrivateFile], list[str], bool]:
     """Read the files of a cluster's hosts in parallel.
 
     Args:
@@ -80,21 +86,20 @@ def read_files_of_hosts(
         cluster: the cluster.
 
     Returns:
-        The files, and why some are missing.
-
-    Raises:
-        CommandFailed: a file exists and cannot be read.
+        The files, why some are missing, and whether a host has a file that cannot be read. That raises no error,
+        because the database must still be saved.
     """
+    unreadable = []
 
     def read(member: Member) -> tuple[dict[str, tuple[int, bytes]], list[str]]:
         reason = "the host was not read"
         if member.name in hosts:
             try:
                 return _read_host(hosts[member.name], config, member)
-            except CommandFailed:
-                raise
             except RemoteError as error:
                 reason = str(error)
+                if isinstance(error, CommandFailed):
+                    unreadable.append(member.name)
         return {}, [f"{member.name}: its files are not in the backup: {reason}"]
 
     files = []
@@ -104,7 +109,7 @@ def read_files_of_hosts(
             for path, (mode, content) in contents.items():
                 files.append(PrivateFile(f"hosts/{member.name}{path}", mode, content))
             notes += problems
-    return files, notes
+    return files, notes, bool(unreadable)
 
 
 def _read_host(host: Host, config: Config, member: Member) -> tuple[dict[str, tuple[int, bytes]], list[str]]:

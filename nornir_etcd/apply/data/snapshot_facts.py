@@ -26,6 +26,7 @@ class SnapshotFacts:
         host: the host whose member sends the snapshot.
         history: the earlier backups, read before the snapshot began.
         breaks: the breaks in the lineage before this backup; set by `describe`.
+        has_kubernetes: whether the snapshot has the data of Kubernetes; set by `describe`.
     """
 
     cluster: Cluster
@@ -35,6 +36,7 @@ class SnapshotFacts:
     observation: ClusterObservation | None
     accept_new_line: bool
     breaks: tuple[LineageBreak, ...] = ()
+    has_kubernetes: bool = False
     _builder: DigestBuilder = field(default_factory=lambda: DigestBuilder(KUBE_SYSTEM))
 
     def chunks(self) -> Iterator[bytes]:
@@ -57,6 +59,7 @@ class SnapshotFacts:
             "hash_kv": hashed.hash,
         }
         sample = key_sample_of(digest)
+        self.has_kubernetes = sample.namespace is not None
         if not isinstance(self.history, Unknown):
             self.breaks = find_lineage_breaks(self.history, self.cluster, self.database, digest, self.observation)
         # If the history is unreadable, no lineage is recorded. It is then evaluated when the store is read.

@@ -1,10 +1,11 @@
-"""Checks the age, the date and the test restore of the backups, and whether the cluster continues their lineage."""
+"""Checks the backups' age, date, content and test restore, and whether the cluster continues their lineage."""
 
 from collections.abc import Iterable
 from datetime import datetime
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import NOTHING, Check, Checks, ClusterState, Finding, Findings, declared
+from nornir_etcd.model.backup_manifest import NO_KEY, UNREAD_FILES, V2_KEYS, V2_REMEDY
 from nornir_etcd.model.backup_order import MAX_CLOCK_SKEW, is_in_future
 from nornir_etcd.model.lineage import break_remedy, break_text, current_data_of
 from nornir_etcd.plan.data.progress import interrupted_hosts
@@ -19,6 +20,7 @@ SETTINGS = ("etcd_backup_warning_hours", "etcd_backup_store")
 NEW_BACKUP = "run `nornir-etcd backup create`, and check the log of the scheduled backup"
 NO_DATA_CODES = frozenset({"cluster.quorum", "member.data", "container.down", "manifest.drift", "cert.placed"})
 """The codes of the findings whose remedy would build a new, empty cluster if no host has data."""
+CONTENT_CODE = "backup.complete"
 TEST_CODE = "backup.proven"
 NIGHTLY_HOURS = 26
 """The age from which a nightly backup or test restore is overdue. A day has 25 hours when summer time ends."""
@@ -91,6 +93,32 @@ def _check_dates(check: Check) -> Findings:
     return check.warning(
         f"{problem}: the clock of the machine that saved it was ahead", f"correct that clock; {delete}"
     )
+
+
+@check.cluster(CONTENT_CODE, NOTHING, "warning")
+def _check_content(check: Check) -> Findings:
+    """Does the newest backup have all that a restore needs?
+
+    Severity: advice if it has only the database, because there was no key to encrypt the other files for.
+
+    Cause: Clients keep keys in the store of the v2 API, which is not part of a snapshot; or a file on a host cannot be
+    read; or the workspace has no key for backups.
+
+    Remedy: Move those clients to the v3 API; or repair the file that `nornir-etcd backup create` names; or run
+    `nornir-etcd init . --yes`.
+    """
+    newest = check.facts.backups
+    if newest is None or isinstance(newest, Unknown):
+        return ()
+    if V2_KEYS in newest.lacks:
+        return check.warning("the newest backup is incomplete: it lacks the keys of the v2 API", V2_REMEDY)
+    if UNREAD_FILES in newest.lacks:
+        problem = "the newest backup is incomplete: a file with a CA or a key could not be read on a host"
+        return check.warning(problem, "repair the file that `nornir-etcd backup create` names, and run it again")
+    if NO_KEY in newest.lacks:
+        problem = "the newest backup has no CAs and keys, because the workspace has no key to encrypt them for"
+        return check.finding(Severity.ADVICE, problem, "run `nornir-etcd init . --yes`, which creates one")
+    return ()
 
 
 @check.cluster("backup.proven", NOTHING, "critical", settings=SETTINGS[:1], only=declared)

@@ -106,10 +106,16 @@ def _cells(manifest: BackupManifest, restore_result: RestoreTestResult | Restore
         manifest.etcd_version,
         str(manifest.revision),
         str(manifest.keys),
-        "yes" if manifest.recipients else "no",
+        _encryption_text(manifest),
         _test_text(restore_result),
         ", ".join(manifest.alarms) or "none",
     )
+
+
+def _encryption_text(manifest: BackupManifest) -> str:
+    if manifest.recipients:
+        return "yes"
+    return "keys" if manifest.key_archive else "no"
 
 
 def _test_text(result: RestoreTestResult | RestoreTestFailure | None) -> str:
@@ -132,6 +138,8 @@ def _json_entry(
         "revision": manifest.revision,
         "keys": manifest.keys,
         "recipients": list(manifest.recipients),
+        "key_recipients": list(manifest.key_archive.recipients if manifest.key_archive else ()),
+        "lacks": list(manifest.lacks),
         "proven_at": restore_result.at.isoformat() if isinstance(restore_result, RestoreTestResult) else None,
         "failure": restore_result.error if isinstance(restore_result, RestoreTestFailure) else None,
         "alarms": list(manifest.alarms),

@@ -5,8 +5,9 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from nornir_etcd.apply.data.keyring import find_identities, locked_text
 from nornir_etcd.apply.temporary_etcd.restore import describe_test_restore, run_test_restore
-from nornir_etcd.backups.catalogue import read_backup_manifest
+from nornir_etcd.backups.catalogue import read_backup_manifest, recording_failure
 from nornir_etcd.backups.upkeep import (
     BeginTransfer,
     ClusterStore,
@@ -27,6 +28,7 @@ from nornir_etcd.report.exit_codes import DAMAGED, USAGE
 from nornir_etcd.report.figures import plural, size
 from nornir_etcd.runbooks.arguments import names_backup
 from nornir_etcd.runbooks.commands.saved_usage import identities_of
+from nornir_etcd.unknown import Unknown
 
 
 def check_backups(
@@ -60,15 +62,20 @@ def check_backups(
                 result = (
                     _run_test_restore(inventory, stored, backup, begin)
                     if with_restore
-                    else _verify(stored, backup, begin)
+                    else _verify(inventory, stored, backup, begin)
                 )
                 prompts.print_line(f"{name}: {result}")
     raise SystemExit(reporter.code)
 
 
-def _verify(stored: ClusterStore, backup: Backup, begin: BeginTransfer) -> str:
+def _verify(inventory: BackupInventory, stored: ClusterStore, backup: Backup, begin: BeginTransfer) -> str:
     """Verify a backup, and return the result as text."""
-    verified = verify_backup(stored, backup, begin)
+    with recording_failure(stored.store, backup, BackupDamaged):
+        manifest = read_backup_manifest(stored.store, backup)
+    identities = find_identities(inventory.nr, inventory.clusters[stored.cluster], manifest)
+    verified = verify_backup(stored, manifest, begin, () if isinstance(identities, Unknown) else identities)
+    if isinstance(identities, Unknown):
+        return f"verified, {size(verified.size)}; {locked_text(identities)}"
     if verified.with_files:
         return f"verified, {size(verified.size)}"
     return f"archive verified, {size(verified.size)}; set etcd_backup_identity to verify its files, too"
@@ -105,6 +112,7 @@ def _run_test_restore(inventory: BackupInventory, stored: ClusterStore, backup: 
     """Restore a backup into a temporary etcd, and return the result as text."""
     manifest = read_backup_manifest(stored.store, backup)
     progress = begin(manifest.archive.size if manifest.archive else 0)
-    return describe_test_restore(
-        manifest, run_test_restore(inventory.nr, inventory.clusters[stored.cluster], manifest, progress)
-    )
+    cluster = inventory.clusters[stored.cluster]
+    line = describe_test_restore(manifest, run_test_restore(inventory.nr, cluster, manifest, progress))
+    identities = find_identities(inventory.nr, cluster, manifest)
+    return f"{line}; {locked_text(identities)}" if isinstance(identities, Unknown) else line

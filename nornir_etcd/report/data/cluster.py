@@ -71,6 +71,13 @@ class BackupReport(Part):
     problems: Annotated[
         list[str], Field(description="What has failed although the backup was saved, such as removing older ones")
     ] = []
+    lacks: Annotated[
+        list[str],
+        Field(
+            description="What it lacks. v2-keys: the keys of the v2 API; files: files that a host could not read; "
+            "keys: all CAs and keys, because there was no key to encrypt them for"
+        ),
+    ] = []
 
 
 class ControlReport(Part):

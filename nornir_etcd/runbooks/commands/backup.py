@@ -1,7 +1,12 @@
 """Describes `backup create` to the engine."""
 
+from dataclasses import replace
+
+from nornir_etcd.checks.data import backups
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.preflight import Preflight
+from nornir_etcd.engine.situation import ClusterProgress
+from nornir_etcd.model.lineage import NewestBackups
 from nornir_etcd.model.unfinished import ALL_WORK
 from nornir_etcd.plan.data.backup import BackupOptions, plan_backup
 from nornir_etcd.plan.planner import Planner
@@ -15,4 +20,15 @@ def backup_command(options: BackupOptions) -> Command:
         plans=Planner(plan_backup, independent_of=ALL_WORK, refuses=(), needs_hosts=False),
         preflight=Preflight(without_tls=None, checks=()),
         locks=None,  # Concurrent backups are harmless, because the store never overwrites a backup.
+        concludes=_with_content_findings,
     )
+
+
+def _with_content_findings(progress: ClusterProgress) -> ClusterProgress:
+    """Check what the new backup lacks. The store is not read for that, because an account may only be able to write."""
+    saved = progress.applied.backup
+    if saved is None:
+        return progress
+    facts = replace(progress.situation.evidence, backups=NewestBackups(lacks=tuple(saved.lacks)))
+    findings = [finding for finding in backups.check(facts) if finding.code == backups.CONTENT_CODE]
+    return replace(progress, preflight=[*progress.preflight, *findings])

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from nornir_etcd.apply.data.backup import estimate_archive_size
 from nornir_etcd.apply.temporary_etcd.host_scripts import RestoreJob, _serve_script
 from nornir_etcd.apply.temporary_etcd.on_host import frames_with_lengths
 from nornir_etcd.apply.temporary_etcd.supervise import supervision_script
+from nornir_etcd.backups.room import estimate_archive_size
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.etcd_client.stall import StallTimer
 from nornir_etcd.images.blob import Blob

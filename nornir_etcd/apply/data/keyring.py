@@ -1,0 +1,121 @@
+"""Finds the keys that encrypt and decrypt the key archive of a backup: the workspace's key and the SSH login keys."""
+
+import os
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from nornir.core import Nornir
+from nornir.core.configuration import Config
+from nornir.core.inventory import Host
+
+from nornir_etcd.backups import encryption
+from nornir_etcd.backups.workspace_key import PRIVATE_KEY, PUBLIC_KEYS
+from nornir_etcd.exceptions import BackupError, NornirEtcdError
+from nornir_etcd.model.backup_manifest import BackupManifest
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.ssh.login_key import load_login_key
+from nornir_etcd.ssh.options import merged_options, resolve_options
+from nornir_etcd.unknown import Maybe, Unknown
+from nornir_etcd.util import textfile
+from nornir_etcd.workspace import workspace_folder
+
+
+@dataclass(frozen=True)
+class KeyFile:
+    """A file with a private key."""
+
+    path: Path
+    passphrase: str | None = field(default=None, repr=False)
+
+
+class Recipients(NamedTuple):
+    """The public keys for a new key archive, and one line for each key of the workspace that cannot be used."""
+
+    keys: tuple[str, ...]
+    problems: tuple[str, ...]
+
+
+def find_recipients(nr: Nornir, cluster: Cluster) -> Recipients:
+    """Return the public keys of the workspace and of the SSH logins. A damaged one does not stop a backup."""
+    workspace = workspace_folder(nr.inventory.defaults.data)
+    keys: list[str] = []
+    problems = []
+    for name, read in ((PUBLIC_KEYS, _read_recipients_file), (PRIVATE_KEY, encryption.public_keys_in)):
+        try:
+            keys += read(workspace / name) if os.path.lexists(workspace / name) else ()
+        except NornirEtcdError as error:  # noqa: PERF203 - two files
+            problems.append(f"{cluster.name}: the backup's keys are not encrypted for {name}: {error}")
+    for login in _login_keys(nr, cluster):
+        with suppress(NornirEtcdError):  # The login reports a key that cannot be read, and age takes only some kinds.
+            key = load_login_key(str(login.path), login.passphrase)
+            keys.append(encryption.checked_recipient(f"{key.get_name()} {key.get_base64()}", login.path))
+    return Recipients(tuple(dict.fromkeys(keys)), tuple(problems))
+
+
+def find_identities(nr: Nornir, cluster: Cluster, manifest: BackupManifest) -> Maybe[list[Any]]:
+    """Return the private keys that decrypt a backup's key archive; none if it has no such archive.
+
+    The result is unknown if this machine has none of them. Its reason then includes the remedy.
+    """
+    if manifest.key_archive is None:
+        return []
+    recipients = manifest.key_archive.recipients
+    errors = []
+    for file in _key_files(nr, cluster):
+        try:
+            keys = encryption.read_private_keys(file.path, file.passphrase)
+        except NornirEtcdError as error:
+            errors.append(str(error))
+            continue
+        if matching := [keys[recipient] for recipient in recipients if recipient in keys]:
+            return matching
+    names = " or ".join(map(encryption.short_name, recipients))
+    remedy = f"copy the {PRIVATE_KEY} that saved it here, or set {encryption.IDENTITY_SETTING} to that key"
+    return Unknown("; ".join((f"this machine lacks the private key of {names}", *errors, remedy)))
+
+
+def locked_text(identities: Unknown) -> str:
+    """Return the remark on a backup whose key archive cannot be decrypted here."""
+    return f"its CAs and keys cannot be decrypted: {identities.reason}"
+
+
+def _key_files(nr: Nornir, cluster: Cluster) -> Iterator[KeyFile]:
+    """Yield the files that may have the key, the cheapest to read first."""
+    own = workspace_folder(nr.inventory.defaults.data) / PRIVATE_KEY
+    if os.path.lexists(own):
+        yield KeyFile(own)
+    if identity := cluster.members[0].settings.etcd_backup_identity:
+        yield KeyFile(Path(identity))
+    # ssh follows links, which a dotfile manager or a Secret's volume creates.
+    yield from (KeyFile(login.path.resolve(), login.passphrase) for login in _login_keys(nr, cluster))
+
+
+def _login_keys(nr: Nornir, cluster: Cluster) -> Iterable[KeyFile]:
+    hosts = (nr.inventory.hosts[member.name] for member in cluster.members if member.name in nr.inventory.hosts)
+    return dict.fromkeys(filter(None, (_login_key(host, nr.config) for host in hosts)))
+
+
+def _login_key(host: Host, config: Config) -> KeyFile | None:
+    """Return the key that the inventory names for a host, or else the first in its SSH configuration.
+
+    A key that is only in an agent does not count, because an agent cannot decrypt.
+    """
+    options = merged_options(host)
+    extras = options.extras or {}
+    path = extras.get("key_file")
+    if not path:
+        with suppress(NornirEtcdError):  # The login reports invalid options.
+            destination, _ = resolve_options(host.name, options, config.ssh.config_file)
+            path = next(iter(destination.identity_files), None)
+    return KeyFile(Path(path).expanduser(), extras.get("passphrase") or options.password) if path else None
+
+
+def _read_recipients_file(path: Path) -> list[str]:
+    lines = (line.strip() for line in textfile.read(path).splitlines())
+    numbered = [(number, line) for number, line in enumerate(lines, 1) if line and not line.startswith("#")]
+    if not numbered:
+        raise BackupError(str(path), expected="a public key", found="none", remedy="restore the file from Git")
+    return [encryption.checked_recipient(line, f"{path}, line {number}") for number, line in numbered]
