@@ -32,6 +32,9 @@ IGNORED = (
     "/backups/",
     "/certs/",
     "nornir.log*",
+    "/last-*.json",
+    "/nightly.lock",
+    "/verify.lock",
     "__pycache__/",
     ".ipynb_checkpoints/",
 )
@@ -140,11 +143,11 @@ def _own_files(directory: Path) -> WorkspaceUpdate:
     if not os.path.lexists(path):
         return WorkspaceUpdate(new | {GIT_IGNORE: _ignore_lines(IGNORED)}, {}, [])
     with textfile.convert_read_errors(path):
-        content = textfile.read_bytes(path)
+        content = textfile.read_bytes(path).removeprefix(BOM_UTF8)
     lines = content.splitlines()
     missing = [pattern for pattern in IGNORED if pattern.encode() not in lines]
     # A later line overrules an earlier one, so the user's exceptions, such as `!public.key`, stay last.
-    updates = {GIT_IGNORE: _ignore_lines(missing) + b"\n" + content.removeprefix(BOM_UTF8)} if missing else {}
+    updates = {GIT_IGNORE: _ignore_lines(missing) + b"\n" + content} if missing else {}
     return WorkspaceUpdate(new, updates, [])
 
 

@@ -23,6 +23,7 @@ _NO_INVENTORY = (
 """Files that Ansible ignores in a folder (INVENTORY_IGNORE_EXTS), and Kubespray's folder for passwords and keys."""
 VARIABLES = ("group_vars", "host_vars")
 """Folders beside an Ansible inventory that belong to it."""
+SECRET_OPTIONS = ("password", "secret", "passphrase")
 SESSION_FILES = ("alt_key_file", "ssh_config_file")
 
 
@@ -34,7 +35,7 @@ def read_verifier_files(config: Path, nr: Nornir) -> tuple[dict[Path, bytes], li
         nr: Nornir, loaded from this configuration.
 
     Raises:
-        InventoryError: lists every problem of the inventory, or the files with a private key.
+        InventoryError: lists every problem of the inventory, or the files with a private key or a password.
         PkiError: the controller's certificates cannot be read, or it has no client certificate yet.
     """
     sources = {config, *PARTS, *_inventory_paths(nr), *_ssh_paths(nr)}
@@ -43,10 +44,27 @@ def read_verifier_files(config: Path, nr: Nornir) -> tuple[dict[Path, bytes], li
     if with_keys := [path for path, content in contents.items() if keys.contains_key(content) or b"\0" in content]:
         text = "contains a private key or binary data; keep that in a separate file"
         raise InventoryError(*(f"{path}: {text}" for path in with_keys))
+    if with_passwords := _files_with_passwords(nr, {path for path in contents if _relative_path(path)}):
+        remedy = "log in with a key, and pass a password for sudo in etcd_sudo_password_env"
+        raise InventoryError(*(f"{path}: contains a password or a passphrase; {remedy}" for path in with_passwords))
     for cluster in clusters_in(nr.inventory)[0]:
         contents |= store_of(cluster).export_client_files()
     inside = {relative: content for path, content in contents.items() if (relative := _relative_path(path))}
     return inside, sorted(path for path in contents if not _relative_path(path))
+
+
+def _files_with_passwords(nr: Nornir, copied: set[Path]) -> list[Path]:
+    """Return the inventory's files that have the password of a login, of sudo or of a key in plain text.
+
+    These would give the user of the copy root on the hosts. A password from a vault or the environment is in no file.
+    """
+    logins = [merged_options(host) for host in nr.inventory.hosts.values()]
+    values = {login.password for login in logins}
+    values |= {(login.extras or {}).get(name) for login in logins for name in SECRET_OPTIONS}
+    # A file has quotes and backslashes in escaped form, so the longest part without them is searched.
+    passwords = [max(re.split(r"""['"\\]""", str(value)), key=len).encode() for value in values if value]
+    files = {path for source in _inventory_paths(nr) for path in _files(source)} & copied
+    return sorted(path for path in files if any(map(_read_file(path).__contains__, passwords)))
 
 
 def _read_file(path: Path) -> bytes:

@@ -156,7 +156,7 @@ def test_backups_in_a_row_have_their_own_names_and_replace_the_oldest(large: Etc
     (tmp_path / later.manifest).write_bytes(b"")  # of a machine whose clock is ahead
     last = saved(run(large, "m1", etcd_backup_store=str(tmp_path), **keep))
     assert last.removed == (f"example/{ids[1]}.json", f"example/{ids[1]}.tar.zst")
-    assert last.lines[-1] == Mentions("dated later", later.id, "clock")
+    assert Mentions("dated later", later.id, "clock") in last.lines
 
 
 def test_a_backup_is_the_newest_even_if_an_older_one_is_dated_in_the_future(large, tmp_path):

@@ -55,6 +55,7 @@ BY_HAND = {
     "cluster.term": NETWORK,
     "container.restarts": "the former container's log has the cause; the warning ends after a day",
     "container.second": "people decide which of two files is to start etcd",
+    "backup.complete": "people move the clients of the v2 API, or repair a file",
     "backup.clock": "people set clocks",
     "member.restarting": "it ends by itself",
     "encryption.backup": "people decide where a former key is kept; the next proven backup ends the warning",

@@ -9,6 +9,7 @@ import subprocess
 from datetime import datetime, timezone
 from typing import TYPE_CHECKING
 
+import pyrage
 import pytest
 
 from nornir_etcd import workspace
@@ -54,13 +55,21 @@ def test_init_lays_out_the_whole_workspace_and_shows_what_is_next(tmp_path: Path
     assert set(LAID_OUT) <= laid_out.keys()
     ignored = {name: laid_out.pop(name) for name in ("certs/.gitignore", "backups/.gitignore")}
     assert set(ignored.values()) == {b"*\n"}
+    key = pyrage.x25519.Identity.from_str(laid_out.pop("certs/backup.key").decode().splitlines()[-1])
+    assert laid_out.pop("backup.pub").decode().splitlines()[1:] == [str(key.to_public())]
+    assert (tmp_path / "my workspace/certs/backup.key").stat().st_mode & 0o777 == 0o600
+    assert str(key) not in done.out
+    del laid_out[".gitignore"]
     assert all(content == (ROOT / name).read_bytes() for name, content in laid_out.items())
     assert not [name for name in laid_out if name.endswith(".pyc")]
 
 
 def test_git_takes_neither_keys_nor_backups_of_a_workspace(tmp_path: Path) -> None:
     create_workspace(tmp_path)
-    laid_out = {name for name in files_of(tmp_path) if not name.endswith(".gitignore")}
+    laid_out = {name for name in files_of(tmp_path) if not name.startswith(("certs/", "backups/"))}
+    assert {"backup.pub", ".gitignore"} <= laid_out
+    for name in ("backup.key", "nornir.log", "nornir.log.1", "notebooks/nornir.log", "id_ed25519"):
+        (tmp_path / name).touch()
     authority = make_authority("ca", now=datetime.now(timezone.utc))
     CertificateStore(tmp_path / "certs" / "example").write_authority(authority)
     CertificateStore(tmp_path / "elsewhere").write_authority(authority)
@@ -70,6 +79,36 @@ def test_git_takes_neither_keys_nor_backups_of_a_workspace(tmp_path: Path) -> No
         subprocess.run([git, *words], cwd=tmp_path, check=True, timeout=60)  # noqa: S603 - arguments of the test's own
     taken = subprocess.run([git, "ls-files"], cwd=tmp_path, check=True, timeout=60, capture_output=True, text=True)  # noqa: S603
     assert set(taken.stdout.splitlines()) == laid_out
+
+
+def test_an_existing_gitignore_keeps_its_lines_and_its_exceptions_win(tmp_path: Path) -> None:
+    (tmp_path / ".gitignore").write_bytes(b"\xef\xbb\xbf*.key\r\n!public-key.pem\r\n")
+    create_workspace(tmp_path)
+    lines = (tmp_path / ".gitignore").read_text(encoding="utf-8").splitlines()
+    assert lines[-2:] == ["*.key", "!public-key.pem"]
+    assert [pattern for pattern in workspace.IGNORED if lines.count(pattern) != 1] == []
+    assert workspace.plan_update(tmp_path) == workspace.WorkspaceUpdate({}, {}, [])
+
+
+def test_an_update_creates_the_key_for_backups_once_and_never_in_a_clone(tmp_path: Path) -> None:
+    create_workspace(tmp_path)
+    private, public = tmp_path / "certs/backup.key", tmp_path / "backup.pub"
+    first = public.read_bytes()
+
+    def update() -> set[str]:
+        changes = workspace.plan_update(tmp_path)
+        workspace.apply_update(tmp_path, changes)
+        return {*changes.new, *changes.updates}
+
+    public.unlink()
+    assert (update(), public.read_bytes()) == ({"backup.pub"}, first)
+    private.unlink()
+    assert update() == set()
+    public.unlink()
+    (tmp_path / ".gitignore").unlink()
+    assert update() == {"certs/backup.key", "backup.pub", ".gitignore"}
+    assert public.read_bytes() != first
+    assert private.stat().st_mode & 0o777 == 0o600
 
 
 @pytest.mark.costly
@@ -257,15 +296,21 @@ def test_a_key_in_any_form_is_not_handed_on(used: Path, tmp_path: Path, form: st
 
 
 @pytest.mark.costly
-def test_copied_ssh_passwords_are_mentioned_and_not_printed(used: Path) -> None:
+@pytest.mark.parametrize(
+    "line",
+    [
+        "password: hunter2",
+        "connection_options: {netmiko: {extras: {secret: 'it''s hunter2'}}}",
+        "connection_options: {netmiko: {extras: {passphrase: hunter2}}}",
+    ],
+)
+def test_an_inventory_with_a_password_is_not_copied(used: Path, tmp_path: Path, line: str) -> None:
     with (used / "inventory" / "defaults.yaml").open("a", encoding="utf-8") as file:
-        file.write("password: hunter2\n")
+        file.write(f"{line}\n")
     done = run(PROGRAM, "init", "../his", "--to-verify", cwd=used)
-    assert (done.code, "SSH passwords" in done.out, "hunter2" in done.out) == (
-        0,
-        True,
-        False,
-    )
+    assert done.code == 2
+    assert done.err == Mentions("inventory/defaults.yaml:", "password", without=["hunter2"], lines=1)
+    assert not (tmp_path / "his").exists()
 
 
 @pytest.mark.costly

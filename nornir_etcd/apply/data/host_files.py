@@ -40,6 +40,20 @@ class PrivateFile(NamedTuple):
         return f"<PrivateFile {self.name}>"
 
 
+class HostFiles(NamedTuple):
+    """The files that were read from a cluster's hosts.
+
+    Attributes:
+        files: the files.
+        notes: why some are missing.
+        has_unreadable: whether a host has a file that cannot be read. That is no error: the database is still saved.
+    """
+
+    files: list[PrivateFile]
+    notes: list[str]
+    has_unreadable: bool
+
+
 def expected_files(paths: Layout) -> tuple[str, ...]:
     """Return the paths that a backup tries to read on a host. Most hosts have only some of them."""
     pairs = [f"{name}{suffix}" for name in _PAIRS for suffix in (".crt", ".key", ".pem", "-key.pem")]
@@ -75,20 +89,8 @@ def is_token_key(name: str) -> bool:
     return posixpath.basename(name) in _SERVICE_ACCOUNTS
 
 
-def read_files_of_hosts(
-    hosts: Mapping[str, Host], config: Config, cluster: Cluster
-) -> tuple[list[PrivateFile], list[str], bool]:
-    """Read the files of a cluster's hosts in parallel.
-
-    Args:
-        hosts: hosts of the inventory by name. Hosts that are not in the cluster are skipped.
-        config: Nornir's configuration.
-        cluster: the cluster.
-
-    Returns:
-        The files, why some are missing, and whether a host has a file that cannot be read. That raises no error,
-        because the database must still be saved.
-    """
+def read_files_of_hosts(hosts: Mapping[str, Host], config: Config, cluster: Cluster) -> HostFiles:
+    """Read the files of a cluster's hosts in parallel. Hosts that are not in the cluster are skipped."""
     unreadable = []
 
     def read(member: Member) -> tuple[dict[str, tuple[int, bytes]], list[str]]:
@@ -109,7 +111,7 @@ def read_files_of_hosts(
             for path, (mode, content) in contents.items():
                 files.append(PrivateFile(f"hosts/{member.name}{path}", mode, content))
             notes += problems
-    return files, notes, bool(unreadable)
+    return HostFiles(files, notes, bool(unreadable))
 
 
 def _read_host(host: Host, config: Config, member: Member) -> tuple[dict[str, tuple[int, bytes]], list[str]]:

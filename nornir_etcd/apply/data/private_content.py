@@ -49,13 +49,13 @@ def read_private_content(task: Task, cluster: Cluster, hosts: Mapping[str, Host]
     if not recipients and not settings.etcd_backup_recipients:
         remedy = "run `nornir-etcd init . --yes`, which creates a key to encrypt them for"
         return PrivateContent(lacks=(NO_KEY,), notes=(*problems, is_bare if problems else f"{is_bare}; {remedy}"))
-    files, notes, is_unreadable = read_files_of_hosts(hosts, task.nornir.config, cluster)
+    files, notes, has_unreadable = read_files_of_hosts(hosts, task.nornir.config, cluster)
     files += read_controller_files(cluster)
     has_ca = any(host.tls(port) == "mutual" for host in cluster.members for port in ("client", "peer"))
     if has_ca and not any(PurePosixPath(file.name).name in CA_KEYS for file in files):
         reason = f"neither {settings.generate_certs_dir} nor the hosts have one"
         notes.append(f"{cluster.name}: the backup has no private key of a CA: {reason}")
-    return PrivateContent(tuple(files), recipients, (UNREAD_FILES,) if is_unreadable else (), (*problems, *notes))
+    return PrivateContent(tuple(files), recipients, (UNREAD_FILES,) if has_unreadable else (), (*problems, *notes))
 
 
 def with_private_content(manifest: BackupManifest, content: PrivateContent) -> tuple[BackupManifest, list[SourceFile]]:

@@ -95,7 +95,7 @@ def _check_dates(check: Check) -> Findings:
     )
 
 
-@check.cluster(CONTENT_CODE, NOTHING, "warning")
+@check.cluster(CONTENT_CODE, NOTHING, "critical")
 def _check_content(check: Check) -> Findings:
     """Does the newest backup have all that a restore needs?
 
@@ -111,13 +111,13 @@ def _check_content(check: Check) -> Findings:
     if newest is None or isinstance(newest, Unknown):
         return ()
     if V2_KEYS in newest.lacks:
-        return check.warning("the newest backup is incomplete: it lacks the keys of the v2 API", V2_REMEDY)
+        return check.critical("the newest backup is incomplete: it lacks the keys of the v2 API", V2_REMEDY)
     if UNREAD_FILES in newest.lacks:
         problem = "the newest backup is incomplete: a file with a CA or a key could not be read on a host"
-        return check.warning(problem, "repair the file that `nornir-etcd backup create` names, and run it again")
+        return check.critical(problem, "repair the file that `nornir-etcd backup create` names, and run it again")
     if NO_KEY in newest.lacks:
         problem = "the newest backup has no CAs and keys, because the workspace has no key to encrypt them for"
-        return check.finding(Severity.ADVICE, problem, "run `nornir-etcd init . --yes`, which creates one")
+        return check.advice(problem, "run `nornir-etcd init . --yes`, which creates one")
     return ()
 
 

@@ -15,6 +15,7 @@ from nornir_etcd.adoption.adopt import Adopted, adopt, connections, discard_stag
 from nornir_etcd.adoption.search import AnsibleHost, read_ansible_hosts
 from nornir_etcd.adoption.session import HOST_TIMEOUT_SECONDS, SshLogin
 from nornir_etcd.ansible.connection import Connection
+from nornir_etcd.backups.workspace_key import PRIVATE_KEY
 from nornir_etcd.checks.deployment.versions import missing_fixes
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.interrupt import UNCHANGED, on_interrupt
@@ -174,6 +175,7 @@ def _file_rows(adopted: Adopted) -> Iterator[list[str | Text]]:
     certs = f"{folder}/certs/{adopted.name}"
     host = credentials.source.partition(":")[0]
     yield [f"{folder}/inventory/", "hosts, SSH settings and variables"]
+    yield [f"{folder}/{PRIVATE_KEY}", "a new key that decrypts the CAs and keys in backups: keep a copy elsewhere"]
     if credentials.ca:
         yield [f"{certs}/ca.pem", "etcd's CA"]
     if credentials.is_anonymous:

@@ -3,6 +3,7 @@
 import shlex
 from pathlib import Path
 
+from nornir_etcd.backups.workspace_key import PRIVATE_KEY
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.interrupt import ignore_interrupts
 from nornir_etcd.exceptions import InventoryError
@@ -57,6 +58,7 @@ def _next_steps(directory: Path, *, is_imported: bool) -> list[str]:
         "5. nornir-etcd deploy --dry-run  # check the hosts and show the plan",
         "6. nornir-etcd deploy            # create the cluster",
         "",
+        f"Keep a copy of {PRIVATE_KEY} elsewhere: it decrypts the keys in backups.",
         "Runbooks are yours to edit. To run one: nornir-etcd run runbooks/deploy.py",
     ]
 

@@ -27,7 +27,5 @@ def copy_for_verify(directory: Path, config: Path) -> None:
     with ignore_interrupts():
         verifier.write_verifier_workspace(directory, files)
     prompts.print_line(f"{directory}: copied {len(files)} files; the client key is the only private key")
-    if logins := [host.name for host in nr.inventory.hosts.values() if host.password]:
-        prompts.print_line(f"copied the inventory with its SSH passwords; use SSH keys instead ({', '.join(logins)})")
     for path in outside:
         prompts.print_line(f"not copied, because it is outside this workspace: {path}")

@@ -1,4 +1,4 @@
-"""The files of a host that an encrypted backup has, read over a real sshd."""
+"""The files of a host that a backup has, read over a real sshd."""
 
 from __future__ import annotations
 
@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.apply.data.host_files import PrivateFile, read_files_of_hosts
-from nornir_etcd.exceptions import CommandFailed
 from nornir_etcd.model.cluster import load_clusters
 from nornir_etcd.settings import HostVariables
 from tests.mentions import Mentions
@@ -50,7 +49,7 @@ def cluster(tmp_path: Path) -> Cluster:
 def read(sshd: Server, config: Config, cluster: Cluster) -> tuple[dict[str, PrivateFile], list[str]]:
     host = sshd.host()
     try:
-        files, notes = read_files_of_hosts({host.name: host}, config, cluster)
+        files, notes, _ = read_files_of_hosts({host.name: host}, config, cluster)
     finally:
         host.close_connections()
     return {one.name: one for one in files}, notes
@@ -83,7 +82,7 @@ def test_all_that_a_new_machine_needs_is_read_as_it_is(
     assert "secret" not in repr(files)
 
 
-def test_a_missing_file_is_reported_and_an_unreadable_one_is_an_error(
+def test_a_missing_file_and_an_unreadable_one_are_reported(
     sshd: Server, config: Config, cluster: Cluster, tmp_path: Path
 ) -> None:
     folder = tmp_path / "kubernetes"
@@ -93,20 +92,23 @@ def test_a_missing_file_is_reported_and_an_unreadable_one_is_an_error(
     assert len(files) == 1
     assert notes == [Mentions("node-1:", "encryption keys", f"{folder}/enc/config.yaml", "not exist")]
     (folder / "pki/ca.key").mkdir()
-    with pytest.raises(CommandFailed, match=r"pki/ca.key: is not a file"):
-        read(sshd, config, cluster)
+    host = sshd.host()
+    found = read_files_of_hosts({host.name: host}, config, cluster)
+    host.close_connections()
+    assert found == ([], [Mentions("node-1:", "pki/ca.key: is not a file")], True)
 
 
 def test_a_host_that_does_not_answer_is_reported(sshd: Server, config: Config, cluster: Cluster) -> None:
     host = sshd.host()
     host.port = 1
-    files, notes = read_files_of_hosts({host.name: host}, config, cluster)
+    files, notes, _ = read_files_of_hosts({host.name: host}, config, cluster)
     assert files == []
     assert len(notes) == 1
     assert notes[0] == Mentions("node-1:", "files", "not in the backup")
     assert read_files_of_hosts({}, config, cluster) == (
         [],
         [Mentions("node-1:", "files", "not read")],
+        False,
     )
 
 
