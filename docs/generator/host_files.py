@@ -14,6 +14,7 @@ from nornir_etcd.apply.locks import host_lock
 from nornir_etcd.apply.nodes.marker import MARKER
 from nornir_etcd.apply.temporary_etcd.host_scripts import MEMORY_FOLDER_PREFIX
 from nornir_etcd.backups.catalogue import night_path
+from nornir_etcd.backups.workspace_key import PRIVATE_KEY, PUBLIC_KEYS
 from nornir_etcd.deployment.modes.systemd import ETCD_BINARY
 from nornir_etcd.deployment.runtimes.base import TRIAL_PREFIX
 from nornir_etcd.deployment.runtimes.systemd import RELEASES_FOLDER
@@ -234,7 +235,7 @@ def _controller() -> dict[str, str]:
     backup = Backup("CLUSTER", datetime(2026, 1, 1, tzinfo=timezone.utc))
     store = default_settings().etcd_backup_store
     files = {
-        backup.archive(encrypted=False): "A backup. If it is encrypted, its name ends in `.age`.",
+        backup.archive(encrypted=False): "A backup. If its database is encrypted, its name ends in `.age`.",
         backup.manifest: "Its manifest. A backup without one is incomplete.",
         backup.proof: "The result of its last successful test restore.",
         backup.failure: "The last error with which it could not be restored.",
@@ -247,7 +248,9 @@ def _controller() -> dict[str, str]:
         code("known_hosts"): "The SSH keys of the hosts, from `hosts trust` or `adopt`.",
         code("nornir.log"): "The log. It is left out if it may not be written.",
         code(f"{nights.FOLDER}/"): "A copy of each cluster's record of `nightly`, in case the store fails.",
-        code(".gitignore"): "Keeps keys and backups out of Git. Their folders have one too.",
+        code(".gitignore"): "Keeps keys, backups and logs out of Git. The folders of keys and backups have one too.",
+        code(PRIVATE_KEY): "The age key that decrypts the CAs and keys in backups. Its mode must be 0600.",
+        code(PUBLIC_KEYS): "Its public half, and any further keys for which these files are encrypted.",
         code(f"{certs}/"): "`generate_certs_dir`. Its mode must be 0700, and that of its keys 0600.",
         codes([f"{certs}/ca.pem", "ca-key.pem"]): "The cluster's CA. `ca.crt` and `ca.key` are read too.",
         codes([f"{certs}/client.pem", "client-key.pem"]): "The controller's client certificate.",

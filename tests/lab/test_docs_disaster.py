@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import inspect
-import re
 import shutil
 from typing import TYPE_CHECKING
 
@@ -30,22 +29,14 @@ def workspace(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Workspace:
     """A healthy cluster."""
     made = Workspace(fresh(lab), tmp_path_factory.mktemp("workspace"))
     made.inventory(data=MANY_RESTARTS)
+    assert made.run("init", ".", "--yes").code == 0
     made.deployed()
     return made
 
 
 def play(workspace: Workspace, title: str) -> None:
     """Type each block of a section, and hold what it prints to the block after it."""
-    pages.play(pages.sections(PAGE)[title], workspace.directory, after_each=lambda: encrypt(workspace))
-
-
-def encrypt(workspace: Workspace) -> None:
-    """Set the public key, as the page says, once there is one."""
-    key = workspace.directory / "backup.key"
-    if key.exists():
-        (public,) = re.findall(r"public key: (\S+)", key.read_text(encoding="utf-8"))
-        backups = {"etcd_backup_recipients": [public], "etcd_backup_identity": key.name}
-        workspace.inventory(data={**MANY_RESTARTS, **backups})
+    pages.play(pages.sections(PAGE)[title], workspace.directory)
 
 
 def etcdctl(workspace: Workspace, words: str) -> str:
@@ -96,7 +87,7 @@ def test_every_disaster_ends_with_the_data(workspace: Workspace) -> None:
 
     authority = (workspace.directory / "certs" / "example" / "ca.pem").read_bytes()
     lose(workspace, "node-1", "node-2", "node-3")
-    shutil.rmtree(workspace.directory / "certs")
+    shutil.rmtree(workspace.directory / "certs" / "example")
     play(workspace, "This machine is lost, too")
     assert "/registry/pods/a" in etcdctl(workspace, "get --prefix /registry")
     assert (workspace.directory / "certs" / "example" / "ca.pem").read_bytes() == authority
