@@ -25,6 +25,9 @@ etcd:
     #   registry_project: ""
     registry: registry.ikubeops.local
     registry_project: ikubeops
+    # etcd trusts only its own CA, which ca.pem signs. Without this line it trusts ca.pem, and so every kubelet.
+    # An existing cluster keeps its CA until you run `nornir-etcd certs rotate-ca`.
+    etcd_ca: intermediate
 
     # Some other variables, with their defaults. Values can refer to other variables.
     # The manual lists all of them, in docs/reference/settings.md.
@@ -51,7 +54,6 @@ etcd:
     # etcd_extra_sans: []  # more IP addresses and DNS names for certificates, such as a load balancer's
     # etcd_cert_days: 365
     # etcd_renew_days: 30
-    # etcd_ca: cluster  # or dedicated: etcd's own CA. To switch a running cluster, also run `certs rotate-ca`
     # etcd_ca_days: 3650
     # etcd_key_type: ecdsa-p256  # or rsa-2048, rsa-3072, rsa-4096
     # cert_signer: local  # or cfssl, from cfssl_dir on this machine or from PATH

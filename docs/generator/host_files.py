@@ -48,7 +48,8 @@ Row = tuple[str, int | None, str, str]
 
 
 def _certificates() -> list[Row]:
-    apiserver = "Client certificate of an API server on the host, if nornir-etcd issues it."
+    apiserver = "Client certificate for an API server on the host. With `etcd_ca: intermediate`, every host has one."
+    unless_used = "by you; with `intermediate` and no API server, when the host is cleared"
     return [
         (POD.etcd, paths.DIRECTORY_MODE, "etcd's certificate files. Its container sees no others.", CLEARED),
         (f"{POD.etcd}/..data", None, "Link to the folder with the present files. One rename switches all.", CLEARED),
@@ -60,9 +61,14 @@ def _certificates() -> list[Row]:
             for path, target in POD.links.items()
         ),
         (f"{POD.ca_dir}/NAME{STAGED_PREFIX}*", paths.KEY_MODE, "Copy of a file that such a link has replaced.", BY_YOU),
-        (POD.ca, paths.CERTIFICATE_MODE, "The cluster's CA, if the host lacks it and etcd uses it.", BY_YOU),
-        (POD.apiserver_certificate, paths.CERTIFICATE_MODE, apiserver, BY_YOU),
-        (POD.apiserver_key, paths.KEY_MODE, "Its private key.", BY_YOU),
+        (
+            POD.ca,
+            paths.CERTIFICATE_MODE,
+            "The cluster's CA, if the host lacks it and etcd's certificates chain to it.",
+            BY_YOU,
+        ),
+        (POD.apiserver_certificate, paths.CERTIFICATE_MODE, apiserver, unless_used),
+        (POD.apiserver_key, paths.KEY_MODE, "Its private key.", unless_used),
         (
             f"{POD.etcd}{paths.REMOVED_INFIX}TIME",
             paths.DIRECTORY_MODE,

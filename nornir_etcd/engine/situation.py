@@ -113,7 +113,7 @@ class Situation:
                 "", str(connection_extras(inventory.hosts[member.name], member)["cert"]), only_certificates
             )
         if cluster.declared and store.trusted is not None and not named_ca(inventory, cluster):
-            cluster = replace(cluster, ca=store.trusted)  # The run may have changed the trusted CAs.
+            cluster = replace(cluster, ca=store.trusted_with_issuers)  # The run may have changed the trusted CAs.
         state = cluster_state(cluster, observation)
         now = datetime.now(tz=timezone.utc)
         skipped_codes = frozenset(self.run.selection.left_out)

@@ -20,8 +20,14 @@ _WEAK_HASHES = (hashes.MD5, hashes.SHA1)
 """The signature hashes that Go 1.18+ (InsecureAlgorithmError in crypto/x509) and OpenSSL 3 reject by default."""
 
 
-def certificate_faults(
-    certificate_pem: bytes, key_pem: bytes, *, trusted_pem: bytes, request: LeafRequest, now: datetime
+def certificate_faults(  # noqa: PLR0913 - the decision depends on all of them
+    certificate_pem: bytes,
+    key_pem: bytes,
+    *,
+    trusted_pem: bytes,
+    request: LeafRequest,
+    now: datetime,
+    issuers_pem: bytes = b"",
 ) -> list[str]:
     """Return why peers or clients would reject a certificate, and how it differs from the request.
 
@@ -33,6 +39,7 @@ def certificate_faults(
         trusted_pem: the CA or bundle that peers and clients trust.
         request: the expected certificate; its names include the member's address for its peers.
         now: the current time, with a time zone.
+        issuers_pem: the CAs above those in `trusted_pem`. They complete the chain, but are not trusted themselves.
 
     Returns:
         A short description of each problem ("lacks the name 10.0.0.2"); none if the certificate can be used.
@@ -48,7 +55,9 @@ def certificate_faults(
     except PkiError as error:
         return [f"unreadable ({error})"]
     usages = REQUIRED_USAGES[request.usage]
-    cas = chain.build_chain(leaf, intermediates, trusted, usages)
+    cas = chain.build_chain(leaf, intermediates, certificates.load_all(trusted_pem + issuers_pem), usages)
+    if not any(ca in trusted for ca in cas):
+        cas = ()
     return [
         *([] if leaf.public_key() == public_key else ["the certificate does not match its key"]),
         *chain.unreadable_by_etcd(trusted),

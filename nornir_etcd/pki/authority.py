@@ -116,21 +116,56 @@ def make_authority(
         PkiError: the common name is not allowed in a certificate.
     """
     key = keys.make_key(key_type)
-    name = distinguished_name(common_name)
     certificate = (
-        x509.CertificateBuilder()
-        .subject_name(name)
-        .issuer_name(name)
-        .public_key(key.public_key())
-        .serial_number(x509.random_serial_number())
-        .not_valid_before(now - BACKDATE)
+        _ca_builder(common_name, key, now)
+        .issuer_name(distinguished_name(common_name))
         .not_valid_after(now + timedelta(days=days))
         .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
-        .add_extension(key_usage("digital_signature", "key_cert_sign", "crl_sign"), critical=True)
-        .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
         .sign(key, signature_hash(key))
     )
     return Authority(certificate, key, certificate.public_bytes(Encoding.PEM))
+
+
+def make_intermediate(
+    issuer: Authority, common_name: str, *, days: int = CA_DAYS, now: datetime, key_type: keys.KeyType = "ecdsa-p256"
+) -> Authority:
+    """Return a new CA that `issuer` has signed. It cannot sign another CA, and expires with `issuer` at the latest.
+
+    Its PEM continues with its issuers, up to the root. `make_authority` explains the other arguments.
+
+    Raises:
+        PkiError: the common name is not allowed in a certificate, or `issuer` may not sign a CA.
+    """
+    key = keys.make_key(key_type)
+    certificate = (
+        _ca_builder(common_name, key, now)
+        .issuer_name(issuer.certificate.subject)
+        .not_valid_after(min(now + timedelta(days=days), issuer.not_after))
+        .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
+        .add_extension(authority_key_identifier(issuer), critical=False)
+        .sign(issuer.key, signature_hash(issuer.key))
+    )
+    pem = b"".join(ca.public_bytes(Encoding.PEM) for ca in (certificate, issuer.certificate, *issuer.issuers))
+    return load_authority(pem, keys.dump_key(key), now=now)
+
+
+def _ca_builder(common_name: str, key: keys.PrivateKey, now: datetime) -> x509.CertificateBuilder:
+    return (
+        x509.CertificateBuilder()
+        .subject_name(distinguished_name(common_name))
+        .public_key(key.public_key())
+        .serial_number(x509.random_serial_number())
+        .not_valid_before(now - BACKDATE)
+        .add_extension(key_usage("digital_signature", "key_cert_sign", "crl_sign"), critical=True)
+        .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
+    )
+
+
+def authority_key_identifier(authority: Authority) -> x509.AuthorityKeyIdentifier:
+    """Return the CA's own key identifier, or compute one from its key if it has none (RFC 5280, 4.2.1.1)."""
+    if identifier := certificates.extension(authority.certificate, x509.SubjectKeyIdentifier):
+        return x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(identifier)
+    return x509.AuthorityKeyIdentifier.from_issuer_public_key(authority.key.public_key())
 
 
 def distinguished_name(common_name: str) -> x509.Name:

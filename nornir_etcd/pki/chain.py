@@ -1,8 +1,8 @@
 """Builds the chain from a certificate to a root, as peers and clients do.
 
 etcd uses Go, which trusts every certificate in a trust bundle, even an intermediate CA (crypto/x509,
-Certificate.Verify). OpenSSL and gRPC's BoringSSL require a self-signed one (without X509_V_FLAG_PARTIAL_CHAIN). A
-bundle with the whole chain, including the root, works for both.
+Certificate.Verify). OpenSSL requires a self-signed one (without X509_V_FLAG_PARTIAL_CHAIN). A bundle with the whole
+chain, including the root, works for both.
 """
 
 import re
@@ -85,6 +85,12 @@ def build_chain(
     """
     chains = [cas for cas in _chains(certificate, (*trusted, *intermediates), ()) if cas[-1] in trusted]
     return max(chains, key=lambda cas: (not ca_faults(cas, usages), earliest_expiry(cas)), default=())
+
+
+def may_sign_a_ca(ca: x509.Certificate, bundled: Sequence[x509.Certificate]) -> bool:
+    """Return whether a CA, and its issuers among `bundled`, allow one more CA below it."""
+    issuers = () if is_root(ca) else build_chain(ca, (), bundled)
+    return all(_allows_intermediates(issuer, below) for below, issuer in enumerate((ca, *issuers), 1))
 
 
 def earliest_expiry(cas: Sequence[x509.Certificate]) -> datetime:

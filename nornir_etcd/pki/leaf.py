@@ -13,8 +13,15 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki import keys
-from nornir_etcd.pki.authority import BACKDATE, Authority, distinguished_name, key_usage, signature_hash
-from nornir_etcd.pki.certificate import USAGES, CertificateInfo, extension, ip_address
+from nornir_etcd.pki.authority import (
+    BACKDATE,
+    Authority,
+    authority_key_identifier,
+    distinguished_name,
+    key_usage,
+    signature_hash,
+)
+from nornir_etcd.pki.certificate import USAGES, CertificateInfo, ip_address
 
 Usage = Literal["member", "client"]
 
@@ -269,10 +276,3 @@ def _validate_dns_name(text: str) -> str:
     if not re.fullmatch(_DNS_NAME, name) or re.fullmatch(_INVALID_IPV4, name):
         raise PkiError("certificate name", expected="an IP address or a DNS name in ASCII", found=f"'{text}'")
     return name
-
-
-def authority_key_identifier(authority: Authority) -> x509.AuthorityKeyIdentifier:
-    """Return the CA's own key identifier, or compute one from its key if it has none (RFC 5280, 4.2.1.1)."""
-    if identifier := extension(authority.certificate, x509.SubjectKeyIdentifier):
-        return x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(identifier)
-    return x509.AuthorityKeyIdentifier.from_issuer_public_key(authority.key.public_key())

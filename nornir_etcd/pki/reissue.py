@@ -7,13 +7,12 @@ from ipaddress import ip_address
 from cryptography import x509
 
 from nornir_etcd.pki import keys
-from nornir_etcd.pki.authority import Authority
+from nornir_etcd.pki.authority import Authority, authority_key_identifier
 from nornir_etcd.pki.certificate import CertificateInfo, describe, load_certificate
 from nornir_etcd.pki.leaf import (
     LEAF_DAYS,
     Leaf,
     LeafRequest,
-    authority_key_identifier,
     sign_leaf,
     split_alternative_names,
 )

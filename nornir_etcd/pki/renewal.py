@@ -21,6 +21,7 @@ def renewal_reason(  # noqa: PLR0913 - the decision depends on all of them
     now: datetime,
     renew_days: int,
     force: bool = False,
+    issuers_pem: bytes = b"",
 ) -> str | None:
     """Return why a certificate must be renewed, or None if it can stay.
 
@@ -35,6 +36,7 @@ def renewal_reason(  # noqa: PLR0913 - the decision depends on all of them
         now: the current time, with a time zone.
         renew_days: a certificate with fewer full days left is due.
         force: whether to renew the certificate even if it is not due.
+        issuers_pem: the CAs above `ca_pem`, if that lacks them. A certificate that one of them has signed is renewed.
 
     Returns:
         The first reason, for a plan: "expires in 12 days (due with fewer than 30 left)".
@@ -48,7 +50,9 @@ def renewal_reason(  # noqa: PLR0913 - the decision depends on all of them
         return "the key is missing"
     if ca_pem is None:
         return "the CA that signed it is missing"
-    for fault in certificate_faults(certificate_pem, key_pem, trusted_pem=ca_pem, request=request, now=now):
+    for fault in certificate_faults(
+        certificate_pem, key_pem, trusted_pem=ca_pem, request=request, now=now, issuers_pem=issuers_pem
+    ):
         return fault
     ca, *bundled_cas = certificates.load_all(ca_pem)
     until = expiry(chain.earliest_expiry((ca, *chain.build_chain(ca, (), bundled_cas))), request, now=now)

@@ -8,7 +8,9 @@ from typing import NamedTuple
 
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki.authority import Authority, load_authority
-from nornir_etcd.pki.trust import Trust
+from nornir_etcd.pki.certificate import load_all, split_certificates
+from nornir_etcd.pki.chain import may_sign_a_ca
+from nornir_etcd.pki.trust import CLUSTER, Trust
 
 CA_CERTIFICATES = ("ca.pem", "ca.crt")  # file names of cfssl and kubeadm; new files use cfssl's names
 CA_KEYS = ("ca-key.pem", "ca.key")
@@ -33,6 +35,7 @@ class StoreContent(NamedTuple):
     apiservers: Mapping[str, Pair] = {}  # API servers' client certificates, by host name
     trust: Trust = Trust()
     other_authorities: Mapping[str, Pair] = {}  # The CAs that do not sign, by name, even if no longer trusted.
+    has_trust_file: bool = False  # Whether `trust` was recorded, by a run or in a backup, and is not just the default.
 
     @property
     def authorities(self) -> dict[str, Pair]:
@@ -41,8 +44,40 @@ class StoreContent(NamedTuple):
 
     @property
     def trusted(self) -> bytes | None:
-        """The trusted CAs in one PEM; None if there are none yet."""
+        """The CAs that members trust, in one PEM; None if there are none yet."""
+        return b"".join(self.split_ca(name)[0] for name in self.trust.trusted) or None
+
+    @property
+    def trusted_with_issuers(self) -> bytes | None:
+        """The CAs with which clients verify the members. OpenSSL needs the root above an intermediate CA."""
         return b"".join(self.authorities[name].certificate or b"" for name in self.trust.trusted) or None
+
+    @property
+    def cluster_ca(self) -> Pair:
+        """The cluster's CA, whether etcd trusts it or not."""
+        return self.authorities.get(CLUSTER, Pair())
+
+    @property
+    def no_intermediate_reason(self) -> str:
+        """Why the cluster's CA cannot sign a CA for etcd; empty if it can."""
+        if not self.cluster_ca.certificate:
+            return f"{self.directory} has no readable {CA_CERTIFICATES[0]}"
+        if self.cluster_ca.key is None:
+            return f"{self.directory} lacks the key of the cluster's CA"
+        ca, *bundled = load_all(self.cluster_ca.certificate)
+        return "" if may_sign_a_ca(ca, bundled) else "the cluster's CA may not sign another CA"
+
+    def split_ca(self, name: str) -> tuple[bytes, bytes]:
+        """Return the part of a CA's file that members trust, and the rest: the issuers of etcd's intermediate CA.
+
+        etcd accepts every certificate below any CA in its file. So it must not get these issuers, which also sign for
+        kubelets.
+        """
+        pem = self.authorities[name].certificate or b""
+        if name == CLUSTER or not pem:
+            return pem, b""
+        ca, *issuers = split_certificates(pem)
+        return ca, b"".join(issuers)
 
     @property
     def known(self) -> list[bytes]:
@@ -65,24 +100,26 @@ class StoreContent(NamedTuple):
         cause = "the CA, or the host's certificate or key, is missing"
         raise PkiError(f"{self.directory}", host=host, found=cause, remedy=RUN_CERTS)
 
-    def authority(self, *, now: datetime, passphrase: bytes | None = None) -> Authority:
-        """Load the signing CA with its private key, which is only needed to issue certificates.
+    def authority(self, *, now: datetime, passphrase: bytes | None = None, name: str | None = None) -> Authority:
+        """Load a CA with its private key, which is only needed to issue certificates.
 
         Args:
             now: the time at which the CA must be valid, with a time zone.
             passphrase: the key's passphrase; None if it has none.
+            name: the CA's name; None for the signing CA.
 
         Raises:
             PkiError: the CA or its key is missing or unusable.
         """
-        if self.ca.certificate is None or self.ca.key is None:
+        ca = self.authorities.get(name or self.trust.signer, Pair())
+        if ca.certificate is None or ca.key is None:
             raise PkiError(
                 f"{self.directory}: nothing can be issued",
-                found="the CA's key is missing" if self.ca.certificate else "there is no CA",
+                found="the CA's key is missing" if ca.certificate else "there is no CA",
                 remedy=f"put the CA's files there as {CA_CERTIFICATES[0]} and {CA_KEYS[0]} (mode 0600)",
             )
         try:
-            return load_authority(self.ca.certificate, self.ca.key, now=now, passphrase=passphrase)
+            return load_authority(ca.certificate, ca.key, now=now, passphrase=passphrase)
         except PkiError as error:
             error.thing = f"{self.directory}: {error.thing}"
             raise

@@ -41,6 +41,7 @@ def plan_rotation(desired: DesiredState, state: ClusterState, store: StoreConten
         return planned._replace(again=True)
     clients = plan_apiserver_rotation(state, store, desired.scope)
     # Until a rotation begins, API servers may keep the files that another tool gave them.
-    if clients.restarts and store.trust.trusted != (CLUSTER,):
+    is_due = store.trust.phase != "settled" or bool(clients.with_other_cas)
+    if clients.restarts and is_due and store.trust.trusted != (CLUSTER,):
         return Plan(waves=clients.restarts, again=True)
     return ca_rotation.next_phase(desired, state, store, clients)

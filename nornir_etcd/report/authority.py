@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal
 
 from nornir_etcd.model.rotation import PHASES, rotation_phase
 from nornir_etcd.pki.certificate import describe
@@ -28,11 +28,17 @@ def authority_report(cluster: Cluster, store: StoreContent, observation: Cluster
     trust = store.trust
     authorities = store.authorities
     return AuthorityReport(
-        kind="cluster" if trust.signer == CLUSTER else "dedicated",
+        kind=_kind(store),
         phase=rotation_phase(cluster, store, observation),
         signer=describe(store.ca.certificate).subject,
         trusted=[describe(authorities[name].certificate or b"").subject for name in trust.trusted],
     )
+
+
+def _kind(store: StoreContent) -> Literal["cluster", "intermediate", "dedicated"]:
+    if store.trust.signer == CLUSTER:
+        return "cluster"
+    return "intermediate" if store.split_ca(store.trust.signer)[1] else "dedicated"
 
 
 def authority_line(authority: AuthorityReport) -> str:

@@ -168,9 +168,11 @@ class Settings(BaseModel):
     etcd_extra_args: Annotated[dict[str, str], BeforeValidator(values.extra_flags)] = {}
     """More flags for etcd, without their leading dashes, such as `{max-txn-ops: 256}`. Flags that the template sets
     itself are refused."""
-    etcd_ca: Literal["cluster", "dedicated"] = "cluster"
-    """Which CA etcd trusts. `cluster`: the CA of Kubernetes, as with the Ansible role. `dedicated`: a CA for etcd
-    alone. For a running cluster, change it and run `certs rotate-ca`."""
+    etcd_ca: Literal["cluster", "intermediate", "dedicated"] = "cluster"
+    """Which CA etcd trusts. `intermediate`, which `init` sets: a CA for etcd alone, signed by the cluster's `ca.pem`,
+    or self-signed if that may not sign a CA. `dedicated`: a self-signed CA for etcd alone. `cluster`: `ca.pem`, as with
+    the Ansible role, so that a kubelet's certificate can read all data. An existing cluster keeps its CA until you run
+    `certs rotate-ca`."""
     etcd_extra_sans: Annotated[tuple[str, ...], BeforeValidator(addresses.subject_alternative_names)] = ()
     """More IP addresses and DNS names for the member's certificate, such as those of a load balancer."""
     etcd_key_type: Literal["ecdsa-p256", "rsa-2048", "rsa-3072", "rsa-4096"] = "ecdsa-p256"
@@ -178,7 +180,7 @@ class Settings(BaseModel):
     etcd_cert_days: Days = 365
     """Days that a new certificate is valid. At most etcd_ca_days."""
     etcd_ca_days: Days = 3650
-    """Days that a new CA is valid."""
+    """Days that a new CA is valid. An intermediate CA expires with `ca.pem` at the latest."""
     etcd_renew_days: Days = 30
     """A certificate with fewer days left is due for renewal, and `verify` warns. Must be less than etcd_cert_days."""
     cert_signer: Literal["local", "cfssl"] = "local"

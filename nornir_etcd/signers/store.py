@@ -44,9 +44,9 @@ class CertificateStore:
     `client-key.pem` for the controller, and `members/NAME.pem` and `members/NAME-key.pem`. The folder `apiservers` has
     the same files for the API servers on the members' hosts, which are clients of etcd.
 
-    etcd's own CAs are in `authorities/NAME/ca.pem` and `ca-key.pem`. `trust.json` stores which CA signs and which ones
-    are trusted. Without this file, only the cluster's CA is used. While two CAs are trusted, `trusted.pem` contains
-    both. The files of a CA that is no longer trusted are kept.
+    etcd's own CAs are in `authorities/NAME/ca.pem` and `ca-key.pem`. In the file of an intermediate CA, its issuers
+    follow it. `trust.json` stores which CA signs and which ones are trusted. Without this file, only the cluster's CA
+    is used. While two CAs are trusted, `trusted.pem` contains both. The files of a former CA are kept.
 
     Args:
         directory: the folder; created by the first write.
@@ -86,18 +86,16 @@ class CertificateStore:
             apiservers=_read_pairs(self._apiservers),
             trust=trust,
             other_authorities=authorities,
+            has_trust_file=(self.directory / TRUST).exists(),
         )
 
-    def authority(self, *, now: datetime) -> Authority:
-        """Load the signing CA with its private key, for issuing certificates.
-
-        Args:
-            now: the time at which the CA must be valid, with a time zone.
+    def authority(self, *, now: datetime, name: str | None = None) -> Authority:
+        """Load a CA with its private key, for issuing certificates. See `StoreContent.authority`.
 
         Raises:
             PkiError: the CA, its key or the key's passphrase is missing or unusable.
         """
-        return self.read().authority(now=now, passphrase=self._passphrase())
+        return self.read().authority(now=now, passphrase=self._passphrase(), name=name)
 
     def controller_files(self, stored: StoreContent) -> dict[str, bytes]:
         """Return the controller's own certificates by path: its client certificate and the trusted CAs.
@@ -154,7 +152,7 @@ class CertificateStore:
             }
         files[self.directory / TRUST] = trusts.dump_trust(stored.trust)
         if len(stored.trust.trusted) > 1:
-            files[self.directory / BUNDLE] = stored.trusted or b""
+            files[self.directory / BUNDLE] = stored.trusted_with_issuers or b""
         files[self.directory / private_files.GIT_IGNORE] = private_files.IGNORE_ALL
         return files
 
@@ -221,8 +219,7 @@ class CertificateStore:
         stored = self.read()
         # Load the new CA first, because a switch to a CA that cannot sign could not be undone.
         if stored.trust.phase == "trust-both":
-            new = stored.other_authorities.get(stored.trust.trusted[-1], Pair())
-            stored._replace(ca=new).authority(now=now, passphrase=self._passphrase())
+            self.authority(now=now, name=stored.trust.trusted[-1])
         self._change_phase("trust-both", Trust.switched)
 
     def retire_previous_ca(self) -> None:

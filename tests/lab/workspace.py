@@ -48,8 +48,8 @@ ONLY_FOR_RUNS = re.compile(
     r"etcd_(|health_|start_)timeout|etcd_\w+_warning\w*|etcd_(waivers|divert_clients|restart_pause_ms)|generate_certs_dir"
 )
 """Settings that leave no trace on a host."""
-OF_ANY_LAB = {"member.disk.fsync", "member.disk.commit", "member.slow"}
-"""Warnings that the disks and cores of the machine decide, while other tests run."""
+OF_ANY_LAB = {"member.disk.fsync", "member.disk.commit", "member.slow", "ca.shared"}
+"""Warnings that the disks and cores of the machine decide, while other tests run, and that of an unset `etcd_ca`."""
 
 
 @dataclass(frozen=True)

@@ -49,12 +49,13 @@ from nornir_etcd.model.observation import (
 )
 from nornir_etcd.model.paths import CA, CERTIFICATE, CERTIFICATE_MODE, KEY, KEY_MODE, Layout, layout
 from nornir_etcd.model.state import ClusterState, cluster_state
-from nornir_etcd.pki.authority import Authority, make_authority
+from nornir_etcd.pki.authority import Authority, make_authority, make_intermediate
 from nornir_etcd.pki.leaf import LeafRequest, apiserver_request, issue
 from nornir_etcd.pki.store_content import Pair, StoreContent
 from nornir_etcd.pki.trust import CLUSTER, Trust
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.certificates import client_files
+from nornir_etcd.plan.certificates.choice import general_ca, makes_intermediate
 from nornir_etcd.plan.certificates.issue import controller_request, leaf_request
 from nornir_etcd.plan.data.backup_reason import OwnBackups
 from nornir_etcd.settings import HostVariables
@@ -124,6 +125,12 @@ def authority() -> Authority:
 def more_authorities() -> tuple[Authority, ...]:
     """Return CAs of etcd's own, for rotations: each was made just now."""
     return tuple(make_authority(f"etcd CA {number}", now=NOW) for number in range(9))
+
+
+@cache
+def intermediates() -> tuple[Authority, ...]:
+    """Return the same below the CA of all clusters."""
+    return tuple(make_intermediate(authority(), f"etcd CA {number}", now=NOW) for number in range(3))
 
 
 def pair(by: Authority, request: LeafRequest, now: datetime = NOW) -> Pair:
@@ -449,7 +456,9 @@ class World:
     @property
     def signer(self) -> Authority:
         """The CA that signs."""
-        return next(one for one in (authority(), *more_authorities()) if one.pem == self.store.ca.certificate)
+        return next(
+            one for one in (authority(), *more_authorities(), *intermediates()) if one.pem == self.store.ca.certificate
+        )
 
     def _change_ca(self, step: Step) -> None:
         """Change the controller's folder as the step would, and so the manifests that are expected."""
@@ -458,7 +467,8 @@ class World:
         known = {**store.other_authorities, store.trust.signer: store.ca}
         if step.action in {"make-etcd-ca", "add-ca"}:
             name = f"etcd-{len(known)}"
-            known[name] = Pair(more_authorities()[len(known) - 1].pem, b"key")
+            is_below = makes_intermediate(self.cluster.members[0].settings, store)
+            known[name] = Pair((intermediates() if is_below else more_authorities())[len(known) - 1].pem, b"key")
             trust = Trust(name, (name,)) if step.action == "make-etcd-ca" else trust.adding(name)
         elif step.action == "make-ca":
             known[CLUSTER] = Pair(authority().pem, b"key")
@@ -542,8 +552,7 @@ class World:
         elif step.action in {"place-files", "prepare-member"}:
             assert self.store.trusted is not None
             node.placed = (self.store.leaves[node.name], self.store.trusted)
-            if node.member.settings.etcd_ca == "cluster":
-                node.ca = node.ca or self.store.trusted
+            node.ca = node.ca or general_ca(node.member.settings, self.store)
             if step.action == "prepare-member":
                 assert node.data in {ABSENT, EMPTY}, "only an absent or empty directory is prepared"
                 node.data = GUARD

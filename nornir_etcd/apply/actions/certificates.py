@@ -15,19 +15,18 @@ from nornir_etcd.signers.store import store_of
 
 _creates_first_ca = partial(
     carries_out,
-    needs="the controller's folder and every host are without a CA",
     proof="the CA is read again and matches its key",
     undo="remove the CA from the controller's folder before it is used",
 )
 
 
-@_creates_first_ca(Action.MAKE_CA)
+@_creates_first_ca(Action.MAKE_CA, needs="the controller's folder and every host are without a CA")
 def _make_ca(work: StepWork) -> None:
     """Create the CA of a cluster that has none."""
     issue.make_ca(work.cluster)
 
 
-@_creates_first_ca(Action.MAKE_ETCD_CA)
+@_creates_first_ca(Action.MAKE_ETCD_CA, needs="etcd has no certificates and no data yet")
 def _make_etcd_ca(work: StepWork) -> None:
     """Create a CA for etcd alone, in a cluster that has none."""
     issue.make_etcd_ca(work.cluster)

@@ -1,15 +1,18 @@
 """Issues certificates and saves them in the controller's folder."""
 
 from datetime import datetime, timezone
+from functools import partial
 
 from nornir.core.task import Result, Task
 
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.paths import layout
-from nornir_etcd.pki.authority import Authority, make_authority
+from nornir_etcd.pki.authority import make_authority, make_intermediate
 from nornir_etcd.pki.certificate import describe
 from nornir_etcd.pki.leaf import Leaf, LeafRequest
+from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.plan.apiserver import certificates
+from nornir_etcd.plan.certificates.choice import makes_intermediate
 from nornir_etcd.plan.certificates.issue import (
     apiserver_renewal_reason,
     controller_request,
@@ -31,7 +34,9 @@ def make_ca(cluster: Cluster) -> None:
     Raises:
         PkiError: a CA exists already, or the folder cannot be written.
     """
-    store_of(cluster).write_authority(_new_authority(cluster, f"{cluster.name} CA"))
+    settings = cluster.members[0].settings
+    ca = make_authority(f"{cluster.name} CA", days=settings.etcd_ca_days, now=_now(), key_type=settings.etcd_key_type)
+    store_of(cluster).write_authority(ca)
 
 
 def issue_client(cluster: Cluster) -> None:
@@ -49,13 +54,21 @@ def issue_client(cluster: Cluster) -> None:
 
 
 def make_etcd_ca(cluster: Cluster) -> None:
-    """Create a dedicated CA for etcd: the first CA of a cluster without certificates, or the new CA of a rotation.
+    """Create a CA for etcd alone: the first CA of a cluster without certificates, or the new CA of a rotation.
 
     Raises:
-        PkiError: a rotation is already in progress, or the folder cannot be written.
+        PkiError: a rotation is already in progress, the cluster's CA is unusable, or the folder cannot be written.
     """
     name = f"etcd-{_now():%Y%m%dt%H%M%Sz}"
-    store_of(cluster).add_authority(name, _new_authority(cluster, f"{cluster.name[:MAX_NAME_CHARACTERS]} {name}"))
+    common_name = f"{cluster.name[:MAX_NAME_CHARACTERS]} {name}"
+    store = store_of(cluster)
+    settings = cluster.members[0].settings
+    make = partial(make_authority)
+    if makes_intermediate(settings, store.read()):
+        make = partial(make_intermediate, store.authority(now=_now(), name=CLUSTER))
+    store.add_authority(
+        name, make(common_name, days=settings.etcd_ca_days, now=_now(), key_type=settings.etcd_key_type)
+    )
 
 
 def issue_apiserver(task: Task, cluster: Cluster, *, renewal: Renewal = AS_DUE, dry_run: bool | None = None) -> Result:
@@ -126,15 +139,12 @@ def check_signing(cluster: Cluster, *, new_ca: bool) -> None:
     store.check_writable()
     if settings.cert_signer == "cfssl":
         find_cfssl(settings)
-    if new_ca:
-        ca_passphrase(settings)
-    else:
+    if not new_ca:
         store.authority(now=_now())
-
-
-def _new_authority(cluster: Cluster, common_name: str) -> Authority:
-    settings = cluster.members[0].settings
-    return make_authority(common_name, days=settings.etcd_ca_days, now=_now(), key_type=settings.etcd_key_type)
+    elif makes_intermediate(settings, store.read()):
+        store.authority(now=_now(), name=CLUSTER)
+    else:
+        ca_passphrase(settings)
 
 
 def _sign(cluster: Cluster, request: LeafRequest) -> Leaf:

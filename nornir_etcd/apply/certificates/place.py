@@ -16,6 +16,7 @@ from nornir_etcd.observe.member import served_certificates
 from nornir_etcd.pki.acceptance import certificate_faults
 from nornir_etcd.pki.certificate import CertificateInfo, describe
 from nornir_etcd.pki.store_content import StoreContent
+from nornir_etcd.plan.certificates.choice import general_ca
 from nornir_etcd.plan.certificates.issue import ca_file_without_key, certificate_differences, leaf_request
 from nornir_etcd.plan.deployment.ansible_role import is_deployed_by_role
 from nornir_etcd.signers.store import store_of
@@ -120,7 +121,11 @@ def _certificate_files(member: MemberState, store: StoreContent) -> list[PushIte
     owner = member.key_owner
     certificate, key, trusted = store.placeable(store.leaves, member.name)
     now = datetime.now(tz=timezone.utc)
-    if problems := certificate_faults(certificate, key, trusted_pem=trusted, request=leaf_request(member), now=now):
+    issuers = b"".join(store.split_ca(name)[1] for name in store.trust.trusted)
+    request = leaf_request(member)
+    if problems := certificate_faults(
+        certificate, key, trusted_pem=trusted, request=request, now=now, issuers_pem=issuers
+    ):
         command = "`nornir-etcd certs renew`" if _has_expired(certificate, now) else "`nornir-etcd certs`"
         raise PkiError(
             f"{store.directory}: peers and clients would refuse the certificate",
@@ -131,8 +136,8 @@ def _certificate_files(member: MemberState, store: StoreContent) -> list[PushIte
     files = ((CERTIFICATE, certificate, CERTIFICATE_MODE), (KEY, key, KEY_MODE), (CA, trusted, CERTIFICATE_MODE))
     items: list[PushItem] = [MakeUser(owner), MakeDirectory(paths.etcd, DIRECTORY_MODE, owner)]
     items.append(SwitchDirectory(paths.etcd, files, owner))
-    if member.settings.etcd_ca == "cluster" and member.host.lacks(paths.ca):
-        items.append(WriteFile(paths.ca, trusted, CERTIFICATE_MODE))
+    if member.host.lacks(paths.ca) and (general := general_ca(member.settings, store)):
+        items.append(WriteFile(paths.ca, general, CERTIFICATE_MODE))
     if (bundle := ca_file_without_key(member, store)) is not None:
         items.append(WriteFile(paths.ca, bundle, CERTIFICATE_MODE))
     return [*items, *(MakeLink(path, target) for path, target in paths.links.items())]

@@ -48,6 +48,7 @@ class ClearOptions(NamedTuple):
         identified: whether the data is known to be a member's. Data from an interrupted purge always is.
         stamp: a time (20260102T030405Z) for the new name of the data.
         kept: files of another tool to move to a folder that only root may enter.
+        client_files: the certificate and key that were placed for an API server that the host does not run.
     """
 
     certificates: tuple[str, ...]
@@ -55,6 +56,7 @@ class ClearOptions(NamedTuple):
     identified: bool
     stamp: str
     kept: tuple[str, ...] = ()
+    client_files: tuple[str, ...] = ()
 
 
 def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keywords
@@ -108,6 +110,7 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
         identified=member.has_data,
         stamp=time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()),
         kept=unneeded_pki_files(member) if certificates and paths.foreign else (),
+        client_files=_unused_client_files(member) if certificates else (),
     )
     if not is_dry_run:
         if paths.foreign and member.definition is not None:
@@ -156,6 +159,14 @@ def _removable_files(member: MemberState) -> tuple[str, ...]:
         )
     used = [path for path in manifest.files.values() if path in paths.links or path.startswith(f"{paths.etcd}/")]
     return tuple(name for name in CERTIFICATE_FILE_NAMES if name not in map(posixpath.basename, used))
+
+
+def _unused_client_files(member: MemberState) -> tuple[str, ...]:
+    """Return the files that `deploy` has placed in advance for an API server, if the host has none."""
+    paths = member.paths
+    if paths.foreign or member.settings.etcd_ca != "intermediate" or member.host.apiserver is not None:
+        return ()
+    return paths.apiserver_key, paths.apiserver_certificate
 
 
 def _run_removal(task: Task, script: str, deadline: float) -> str:
@@ -226,6 +237,7 @@ def clear_script(
     links = {path: target for path, target in paths.links.items() if posixpath.basename(target) in certificates}
     lines += [shell_call("remove_link", path, target) for path, target in links.items()]
     lines += [shell_call("remove_file", paths.etcd, name) for name in certificates]
+    lines += [shell_call("remove", path) for path in clearance.client_files]
     if set(certificates) == set(CERTIFICATE_FILE_NAMES):
         lines.append(shell_call("remove_folder", paths.etcd))
     if clearance.kept:

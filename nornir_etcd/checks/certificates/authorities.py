@@ -1,13 +1,21 @@
 """Checks the CAs that members trust: their lifetime, whether all members agree, and who else uses them."""
 
 from dataclasses import replace
+from datetime import datetime
 from functools import partial
 
 from nornir_etcd.checks.certificates import pem
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import HOST, NOTHING, Check, Checks, ClusterState, Finding, MemberState, declared, managed
 from nornir_etcd.etcd.transport import Port
-from nornir_etcd.pki.certificate import CertificateInfo, describe, fingerprints, split_certificates, trust_anchors
+from nornir_etcd.pki.certificate import (
+    CertificateInfo,
+    describe,
+    expires_within,
+    fingerprints,
+    split_certificates,
+    trust_anchors,
+)
 from nornir_etcd.plan.certificates.ca_rotation import MANUAL_ROTATION_URL
 from nornir_etcd.plan.deployment.ansible_role import present_layout
 from nornir_etcd.unknown import Maybe, Unknown
@@ -87,8 +95,9 @@ def _check_expiring(check: Check) -> Finding:
     Cause: The CA is near the end of its lifetime. Renewing certificates does not extend it, and they all expire with
     it.
 
-    Remedy: Run `nornir-etcd certs rotate-ca` while the CA is valid. If `etcd_ca` is `cluster`, set it to `dedicated`
-    first. If another tool manages the certificates, replace the CA by hand.
+    Remedy: Run `nornir-etcd certs rotate-ca` while the CA is valid. If the cluster's `ca.pem` expires too, set
+    `etcd_ca` to `dedicated` first, because a CA below it ends with it. If another tool manages the certificates,
+    replace the CA by hand.
     """
     cas: list[tuple[CertificateInfo, str]] = []
     for member in check.state.members:
@@ -107,16 +116,24 @@ def _check_expiring(check: Check) -> Finding:
         f"then drop the old CA ({MANUAL_ROTATION_URL})"
     )
     if check.state.cluster.managed:
-        remedy = f"{_rotation_command(check.state)} while it is valid"
+        remedy = f"{_rotation_command(check)} while it is valid"
     check = check.showing(subject=first.subject, place=place)
     return pem.evaluate_lifetime(check, first, f"the CA '{first.subject}'", (critical, warning), remedy)
 
 
-def _rotation_command(state: ClusterState) -> str:
-    """Return the instruction for rotating the CA. If etcd shares the general CA, it is to get a dedicated one."""
+def _rotation_command(check: Check) -> str:
+    """Return the instruction that gives etcd a new CA of its own, which does not expire soon."""
     rotate = "run `nornir-etcd certs rotate-ca`"
-    is_general = state.members[0].settings.etcd_ca == "cluster"
-    return f"set etcd_ca to dedicated in the inventory, and {rotate}" if is_general else rotate
+    setting = check.state.members[0].settings.etcd_ca
+    is_expiring = any(_is_general_ca_expiring(member, check.facts.now) for member in check.state.members)
+    needed = "dedicated" if is_expiring or setting == "dedicated" else "intermediate"
+    return rotate if setting == needed else f"set etcd_ca to {needed} in the inventory, and {rotate}"
+
+
+def _is_general_ca_expiring(member: MemberState, now: datetime) -> bool:
+    path = member.paths.ca
+    info = pem.parse_pem(pem.file_content(member, path), describe, path)
+    return not isinstance(info, Unknown) and expires_within(info, member.settings.etcd_ca_warning_days, now)
 
 
 def _signing_cas(check: Check, member: MemberState, port: Port, ca: bytes) -> list[CertificateInfo]:
@@ -126,7 +143,7 @@ def _signing_cas(check: Check, member: MemberState, port: Port, ca: bytes) -> li
     return [describe(certificate) for certificate in used or split_certificates(ca)]
 
 
-@check.cluster("ca.shared", HOST, "advice", only=_trusts_a_ca, rule=OWN_CA)
+@check.cluster("ca.shared", HOST, "warning", only=_trusts_a_ca, rule=OWN_CA)
 def _check_shared(check: Check) -> Finding:
     """Does etcd have its own CA?
 
@@ -135,7 +152,7 @@ def _check_shared(check: Check) -> Finding:
     Cause: etcd trusts the general CA of Kubernetes. So a kubelet's client certificate can read and write all data in
     etcd.
 
-    Remedy: Set `etcd_ca` to `dedicated` and run `nornir-etcd certs rotate-ca`. If another tool manages the
+    Remedy: Set `etcd_ca` to `intermediate` and run `nornir-etcd certs rotate-ca`. If another tool manages the
     certificates, give etcd its own CA with that tool.
     """
     shared: dict[str, str] = {}  # This has the path of the general CA, by member name.
@@ -148,10 +165,10 @@ def _check_shared(check: Check) -> Finding:
         if general and trusted_by_etcd and general & trusted_by_etcd:
             shared[member.name] = path
     if shared:
-        remedy = _rotation_command(check.state) if check.state.cluster.managed else "give etcd its own CA"
+        remedy = _rotation_command(check) if check.state.cluster.managed else "give etcd its own CA"
         fault = f"etcd trusts the cluster's general CA ({', '.join(dict.fromkeys(shared.values()))})"
         remedy = f"{remedy}; until then check who can get a certificate signed"
-        return check.advice(f"{fault}: {RISK}", remedy, members=", ".join(shared))
+        return check.warning(f"{fault}: {RISK}", remedy, members=", ".join(shared))
     return check.ok("etcd trusts its own CA")
 
 

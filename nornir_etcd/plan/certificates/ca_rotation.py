@@ -15,7 +15,7 @@ example, from the CA "old" to the CA "new":
 
 This module plans only the steps in the first column, each of which changes the controller's folder. The work on the
 hosts is planned like any other difference between the expected and the actual state, so an interrupted run can be
-continued. Before the second and third step, the rotation pauses until the clients are ready: see `_wait_reason`.
+continued. Before a step that would lock a client out, the rotation pauses: see `_pause`.
 """
 
 from __future__ import annotations
@@ -24,14 +24,17 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.exceptions import argument
+from nornir_etcd.model.clients import ConnectedClients
 from nornir_etcd.model.definition import starts_alike, without_ca_fingerprint
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.rotation import rotation_phase
 from nornir_etcd.model.state import ClusterState, no_quorum_refusal
-from nornir_etcd.pki.certificate import CertificateInfo, describe
+from nornir_etcd.pki.certificate import CertificateInfo, describe, trust_anchors
 from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.certificates import ApiServers, plan_apiserver_rotation
+from nornir_etcd.plan.certificates.choice import describe_next_ca
+from nornir_etcd.plan.certificates.clients import client_notes
 from nornir_etcd.plan.quorum import HEALTHY_FIRST, runtime_refusal
 from nornir_etcd.plan.step import Plan, Step
 
@@ -59,6 +62,11 @@ class RotationOptions(NamedTuple):
     clients_use_new: bool = False
     force: bool = False
 
+    @property
+    def is_confirmed(self) -> bool:
+        """Whether the clients are ready for all phases."""
+        return self.clients_trust_new and self.clients_use_new
+
 
 class RotationSeen(NamedTuple):
     """The input of a run that has seen a rotation in progress. It finishes that rotation, and begins no other.
@@ -83,7 +91,9 @@ def rotation_refusals(desired: DesiredState, state: ClusterState, store: StoreCo
         return
     if settings.etcd_ca == "cluster":
         why = "etcd shares its CA with Kubernetes (etcd_ca is 'cluster'), and that CA is not replaced"
-        yield Refusal("rotation.shared_ca", state.name, why, remedy="set etcd_ca to dedicated to give etcd its own CA")
+        yield Refusal(
+            "rotation.shared_ca", state.name, why, remedy="set etcd_ca to intermediate to give etcd its own CA"
+        )
     if store.ca.certificate is None or state.phase != "live":
         yield no_quorum_refusal(state, HEALTHY_FIRST)
         return
@@ -135,13 +145,18 @@ def next_phase(desired: DesiredState, state: ClusterState, store: StoreContent, 
     """
     if refusals := incomplete_phase_refusals(state):
         return Plan(refusals=tuple(refusals))
-    if wait_reason := _wait_reason(desired, store, clients):
-        return Plan(notes=(*clients.unready, wait_reason))
+    if store.trust.phase == "settled" and (reason := _reason_not_to_begin(desired, store)):
+        return Plan(notes=(*clients.unready, reason))
+    if pause := _pause(desired, store):
+        return Plan(
+            notes=(*clients.unready, *client_notes(desired.find(ConnectedClients), state, clients.hosts), pause)
+        )
+    new_ca = describe_next_ca(state.members[0].settings, store)
     signer = _signing_ca(store).subject
     action, reason, next_steps_note = {
         "settled": (
             Action.ADD_CA,
-            f"phase 1 of 3: make a new CA, and trust it beside '{signer}', which continues to sign",
+            f"phase 1 of 3: make {new_ca}, and trust it beside '{signer}', which continues to sign",
             "next, every host gets both CAs and the members restart in turn; phases 2 and 3 are planned after that",
         ),
         "trust-both": (
@@ -158,27 +173,28 @@ def next_phase(desired: DesiredState, state: ClusterState, store: StoreContent, 
     return Plan(waves=((Step("", action, reason),),), notes=(next_steps_note,), again=True)
 
 
-def _wait_reason(desired: DesiredState, store: StoreContent, clients: ApiServers) -> str:
-    """Return why the next phase cannot begin yet; empty if it can.
+def _pause(desired: DesiredState, store: StoreContent) -> str:
+    """Return what clients need before the next phase; empty if they need nothing, or the operator has confirmed it.
 
-    If API servers run on the hosts and all of them can be updated, they are taken to be etcd's only clients. Otherwise,
-    the operator must confirm that the clients are ready.
+    The connections cannot replace that confirmation: a client may only connect now and then.
     """
     phase = store.trust.phase
     rotation = desired.get(RotationOptions)
-    signer = _signing_ca(store)
-    if phase == "settled":
-        return _reason_not_to_begin(desired, store)
-    if clients.hosts and not clients.unready:
-        return ""
     again = "then run the same command again with"
-    if phase == "trust-both" and not rotation.clients_trust_new:
+    if phase == "trust-both" and not rotation.clients_trust_new and not _is_below_former_ca(store):
         pause = f"paused: make every client of etcd trust {store.directory / 'trusted.pem'}"
         return f"{pause}, {again} {argument('clients_trust_new', '=True')}, to serve new certificates"
     if phase == "new-leaves" and not rotation.clients_use_new:
-        pause = f"paused: give every client of etcd a certificate signed by '{signer.subject}'"
+        folder = store.directory / "authorities" / store.trust.signer
+        pause = f"paused: give every client of etcd a certificate signed by '{_signing_ca(store).subject}' ({folder})"
         return f"{pause}, {again} {argument('clients_use_new', '=True')}, to refuse certificates of the former CA"
     return ""
+
+
+def _is_below_former_ca(store: StoreContent) -> bool:
+    """Whether the former CA has signed the new one. Clients then accept the new certificates without any change."""
+    former, new = (store.split_ca(name)[0] for name in store.trust.trusted)
+    return bool(trust_anchors(new, former))
 
 
 def _reason_not_to_begin(desired: DesiredState, store: StoreContent) -> str:

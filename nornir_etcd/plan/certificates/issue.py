@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Iterator, Mapping
 from datetime import datetime
-from typing import Literal, NamedTuple
+from typing import NamedTuple
 
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.cluster import Cluster, Member
@@ -20,7 +20,9 @@ from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver import certificates
 from nornir_etcd.plan.apiserver.owners import parse_endpoint
+from nornir_etcd.plan.certificates.choice import FirstCas, first_cas, general_ca
 from nornir_etcd.plan.certificates.existing import CertificatePlan, plan_existing
+from nornir_etcd.plan.deployment.ansible_role import is_deployed_by_role
 from nornir_etcd.plan.desired import AS_DUE, DesiredState, Renewal
 from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
@@ -35,6 +37,13 @@ class _Signer(NamedTuple):
     ca_pem: bytes | None  # None if the CA does not exist yet
     now: datetime
     renewal: Renewal
+    issuers_pem: bytes = b""  # the CAs above etcd's intermediate CA
+
+    @classmethod
+    def of(cls, store: StoreContent, now: datetime, renewal: Renewal) -> "_Signer":
+        """Return the CA that signs in the controller's folder."""
+        ca, issuers = store.split_ca(store.trust.signer)
+        return cls(None if store.ca.certificate is None else ca, now, renewal, issuers)
 
     def renewal_reason(self, member: Member, pair: Pair | None, request: LeafRequest) -> str | None:
         """Return why a certificate must be renewed, or None if it can stay."""
@@ -43,7 +52,14 @@ class _Signer(NamedTuple):
         days = self.renewal.days(member.settings)
         force = self.renewal.force
         reason = renewal_reason(
-            certificate, key, ca_pem=self.ca_pem, request=request, now=now, renew_days=days, force=force
+            certificate,
+            key,
+            ca_pem=self.ca_pem,
+            request=request,
+            now=now,
+            renew_days=days,
+            force=force,
+            issuers_pem=self.issuers_pem,
         )
         return (
             append_lifetime_warning(reason, describe(self.ca_pem), request, now=now)
@@ -87,24 +103,21 @@ def plan_certificates(  # noqa: PLR0913 - the state, and what else the plan does
     """
     if not state.cluster.managed:
         return plan_existing(desired, state, store, required=required)
-    refusals = (*_ca_refusals(state, store), *_address_refusals(state, desired.scope - moving))
-    issue = list[Step]()
+    new_cas = first_cas(desired, state, store)
+    refusals = (*_ca_refusals(state, store, new_cas), *_address_refusals(state, desired.scope - moving))
+    issue = [] if refusals else list(new_cas.steps)
     place = list[Step]()
     clients = list[Step]()
-    new_ca = ca_to_make(state, store)
-    signer = _Signer(None if new_ca else store.ca.certificate, desired.now, desired.get(Renewal, default=Renewal()))
-    if new_ca == "cluster" and not refusals:
-        folder = state.members[0].settings.generate_certs_dir
-        issue.append(Step("", Action.MAKE_CA, f"{folder} has no CA, and no host has one"))
-    elif new_ca and not refusals:
-        issue.append(Step("", Action.MAKE_ETCD_CA, "etcd gets a separate CA, and has no certificates yet"))
+    renewal = desired.get(Renewal, default=Renewal())
+    signer = _Signer(None, desired.now, renewal) if new_cas.steps else _Signer.of(store, desired.now, renewal)
+    has_own_ca = store.trust.signer != CLUSTER or any(step.action is Action.MAKE_ETCD_CA for step in new_cas.steps)
     if reason := signer.renewal_reason(state.members[0], store.client, controller_request(state.cluster)):
         issue.append(Step("", Action.ISSUE_CLIENT, f"the controller's client certificate: {reason}"))
     for member in state.on(desired.scope):
         if reason := signer.renewal_reason(member, store.leaves.get(member.name), leaf_request(member)):
             issue.append(Step(member.name, Action.ISSUE_CERTIFICATE, f"its certificate: {reason}"))
         place += _copy_steps(member, store, new=bool(reason), first_start=member.name in bootstrap)
-        if isinstance(member.host.apiserver, Unknown) or member.host.apiserver is None:
+        if not _needs_apiserver_certificate(member, has_own_ca=has_own_ca):
             continue
         if reason := signer.renewal_reason(
             member, store.apiservers.get(member.name), certificates.client_certificate_request(member)
@@ -114,11 +127,20 @@ def plan_certificates(  # noqa: PLR0913 - the state, and what else the plan does
     return CertificatePlan(tuple(issue), tuple(place), refusals, tuple(clients))
 
 
+def _needs_apiserver_certificate(member: MemberState, *, has_own_ca: bool) -> bool:
+    """Whether a host gets a client certificate for an API server.
+
+    API servers are installed after etcd, and the cluster's CA cannot sign a certificate that etcd's own CA accepts. So
+    with `intermediate`, a host gets it in advance.
+    """
+    if isinstance(member.host.apiserver, Unknown):
+        return False
+    return member.host.apiserver is not None or (has_own_ca and member.settings.etcd_ca == "intermediate")
+
+
 def member_renewal_reason(member: Member, store: StoreContent, now: datetime, renewal: Renewal = AS_DUE) -> str | None:
     """Return why the member's certificate must be renewed, or None if it can stay."""
-    return _Signer(store.ca.certificate, now, renewal).renewal_reason(
-        member, store.leaves.get(member.name), leaf_request(member)
-    )
+    return _Signer.of(store, now, renewal).renewal_reason(member, store.leaves.get(member.name), leaf_request(member))
 
 
 def apiserver_renewal_reason(
@@ -126,27 +148,7 @@ def apiserver_renewal_reason(
 ) -> str | None:
     """Return why the client certificate of the API server on a member's host must be renewed, or None."""
     pair = store.apiservers.get(member.name)
-    return _Signer(store.ca.certificate, now, renewal).renewal_reason(
-        member, pair, certificates.client_certificate_request(member)
-    )
-
-
-def ca_to_make(state: ClusterState, store: StoreContent) -> Literal["cluster", "dedicated"] | None:
-    """Return which kind of CA to create for a cluster that has none yet, or None if there is one that signs.
-
-    If the cluster has no certificates yet, a separate CA for etcd is created at once; otherwise by a rotation.
-    """
-    expected = state.members[0].settings.etcd_ca
-    if expected == "dedicated" and store.trust.signer == CLUSTER and not _has_certificates(state, store):
-        return "dedicated"
-    return None if store.ca.certificate is not None else "cluster"
-
-
-def _has_certificates(state: ClusterState, store: StoreContent) -> bool:
-    """Whether any certificate was issued for etcd, or any host has a CA for it."""
-    if store.leaves or store.client.certificate is not None:
-        return True
-    return any(member.host.has(f"{member.paths.etcd}/{CA}") for member in state.members)
+    return _Signer.of(store, now, renewal).renewal_reason(member, pair, certificates.client_certificate_request(member))
 
 
 def certificate_differences(member: MemberState, store: StoreContent) -> list[str]:
@@ -159,7 +161,7 @@ def certificate_differences(member: MemberState, store: StoreContent) -> list[st
         contents |= {paths.certificate: leaf.certificate, paths.key: leaf.key}
     lines = []
     # The Ansible role's ca.pem is written only if it is missing, because other programs may use it too.
-    if member.settings.etcd_ca == "cluster" and not host.has(paths.ca):
+    if general_ca(member.settings, store) and not host.has(paths.ca):
         lines.append(f"{paths.ca} is absent")
     if ca_file_without_key(member, store) is not None:
         lines.append(f"{paths.ca} holds a private key")
@@ -211,7 +213,7 @@ def _wrong_links(links: Mapping[str, str], host: HostObservation) -> Iterator[st
             yield f"{path} is {present}, and must be a link to {target}"
 
 
-def _ca_refusals(state: ClusterState, store: StoreContent) -> Iterator[Refusal]:
+def _ca_refusals(state: ClusterState, store: StoreContent, new_cas: FirstCas) -> Iterator[Refusal]:
     """Refuse to create or copy a CA if another one is in use, because kubelets and API servers may need it."""
     settings = state.members[0].settings
     if store.ca.certificate is None and store.leaves:
@@ -219,30 +221,38 @@ def _ca_refusals(state: ClusterState, store: StoreContent) -> Iterator[Refusal]:
         remedy = "put its ca.pem and ca-key.pem back; only if nothing is deployed with them, move the folder aside"
         yield Refusal("ca.missing", state.name, fault, remedy=remedy)
     if settings.etcd_ca == "cluster" and store.trust.trusted != (CLUSTER,):
-        yield Refusal(
-            "ca.setting", state.name, "etcd_ca is 'cluster', but etcd uses a separate CA", remedy="set it to dedicated"
-        )
+        remedy = f"set it to {'intermediate' if store.split_ca(store.trust.trusted[-1])[1] else 'dedicated'}"
+        yield Refusal("ca.setting", state.name, "etcd_ca is 'cluster', but etcd uses a separate CA", remedy=remedy)
         return
     texts = {member.name: member.host.texts.get(f"{member.paths.etcd}/{CA}", "") for member in state.members}
     trusting = {name for name, text in texts.items() if _knows_cas(store, text, whole=True)}
+    # `dedicated` is also the way out if the cluster's CA was replaced on the hosts.
+    uses_general = new_cas.uses_cluster_ca and settings.etcd_ca != "dedicated"
     for member in state.members:
-        yield from filter(None, [_foreign_ca_refusal(member, store, trusting - {member.name})])
+        is_roles = store.trust.signer == CLUSTER and is_deployed_by_role(member)
+        needs_general = is_roles or uses_general
+        if refusal := _foreign_ca_refusal(member, store, trusting - {member.name}, needs_general=needs_general):
+            yield refusal
 
 
-def _foreign_ca_refusal(member: MemberState, store: StoreContent, trusting: Collection[str]) -> Refusal | None:
+def _foreign_ca_refusal(
+    member: MemberState, store: StoreContent, trusting: Collection[str], *, needs_general: bool
+) -> Refusal | None:
     """Return a refusal if the host has a CA that the controller does not know; otherwise None.
 
     If all hosts have another CA, somebody is replacing it. If other hosts (`trusting`) still have the controller's CA,
-    this host's file may just have been overwritten.
+    this host's file may just have been overwritten. With `needs_general`, the Ansible role's ca.pem counts too.
     """
     paths = member.paths
     folder = member.settings.generate_certs_dir
-    general = [paths.ca] if member.settings.etcd_ca == "cluster" else []
+    general = [paths.ca] if needs_general else []
     for path in filter(member.host.has, (*general, f"{paths.etcd}/{CA}")):
         text = member.host.texts.get(path, "")
         is_general = path == paths.ca
         if not store.known:
             remedy = "copy the cluster's ca.pem and ca-key.pem there"
+            if is_general and member.lacks_definition and not member.has_data:
+                remedy += "; for a new etcd that does not use this CA, set etcd_ca to dedicated"
             return Refusal("ca.missing", member.name, f"{path}: the host has a CA and {folder} has none", remedy=remedy)
         # An overwritten CA file is not refused, because it is copied again with the member's certificates.
         is_overwritten = trusting and not is_general and _is_overwritten(member, store, text)

@@ -35,7 +35,10 @@ class Outcome(str, Enum):
 class AuthorityReport(Part):
     """etcd's CAs in the controller's folder."""
 
-    kind: Annotated[Literal["cluster", "dedicated"], Field(description="Which CA signs: the cluster's, or etcd's own")]
+    kind: Annotated[
+        Literal["cluster", "intermediate", "dedicated"],
+        Field(description="Which CA signs: the cluster's, etcd's own below it, or etcd's own self-signed one"),
+    ]
     phase: Annotated[
         Literal["settled", "trust-both", "new-leaves", "drop-old"], Field(description="Phase of a CA rotation")
     ]

@@ -5,6 +5,7 @@ from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.preflight import Preflight, check_ready_to_start
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.model.unfinished import SHORT_STOPS
+from nornir_etcd.observe.clients import observe_clients
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
 from nornir_etcd.plan.apiserver.planner import KubeadmConfig
@@ -21,7 +22,7 @@ def certs_rotate_ca_command(rotation: RotationOptions) -> Command:
     return Command(
         inputs=(rotation, EndpointOptions(), KubeadmConfig(), Removal()),
         deep="never",
-        reads=(read_backups_if_unmanaged, remember_rotation),
+        reads=(read_backups_if_unmanaged, remember_rotation, read_clients_if_rotating),
         plans=Planner(
             continues={*SHORT_STOPS, "rotation"},
             independent_of={"apiservers"},
@@ -33,6 +34,13 @@ def certs_rotate_ca_command(rotation: RotationOptions) -> Command:
         preflight=Preflight(checks=(check_ready_to_start,)),
         checks=(served.check, authorities.check),
     )
+
+
+def read_clients_if_rotating(situation: Situation) -> Situation:
+    """Add `ConnectedClients` to the inputs if the rotation may pause for them."""
+    if situation.content.trust.phase == "settled" or situation.desired.get(RotationOptions).is_confirmed:
+        return situation
+    return situation.with_inputs(observe_clients(situation.nr, situation.cluster))
 
 
 def remember_rotation(situation: Situation) -> Situation:

@@ -14,7 +14,6 @@ from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.pki.certificate import trust_anchors
 from nornir_etcd.plan.certificates.ca_rotation import RotationOptions, RotationSeen, is_rotating
-from nornir_etcd.plan.certificates.issue import ca_to_make
 from nornir_etcd.unknown import Unknown
 from tests.effort import examples
 from tests.mentions import Mentions
@@ -268,7 +267,6 @@ def test_a_ca_of_the_cluster_that_lies_there_does_not_sign_for_a_new_etcd_that_s
     world = World(3, empty_store()._replace(ca=deployed().store.ca), etcd_ca="dedicated")
     for node in world.nodes.values():
         node.ca = authority().pem
-    assert ca_to_make(world.state, world.store) == "dedicated"
     world.carry_out(world.plan())
     assert world.store.trust.trusted == ("etcd-1",)
     assert not world.plan().steps
@@ -302,8 +300,8 @@ def with_apiserver(world: World, *numbers: int) -> None:
 def test_api_servers_get_certificates_and_both_cas_before_new_certificates_are_served() -> None:
     world = rotating()
     with_apiserver(world, 1, 2, 3)
-    steps = complete(world, RotationOptions())
-    assert is_rotated(world), "nobody else is waited for"
+    steps = complete(world)
+    assert is_rotated(world)
     at = {
         step: [i for i, one in enumerate(steps) if one.endswith(step)]
         for step in {one.rpartition("/")[2] for one in steps}
