@@ -11,6 +11,7 @@ TYPED = {
     "backup.line": "lab/test_backup_line.py::test_the_advice_brings_the_data_back_after_an_empty_backup",
     "ca.expiring": f"{FINDINGS}::test_a_ca_that_soon_expires",
     "ca.rotation": f"{CERTS}::test_a_rotation_that_is_killed_at_every_boundary_is_completed_by_the_same_command",
+    "ca.shared": "lab/test_own_ca.py::test_the_remedy_for_a_shared_ca_works_and_locks_no_client_out",
     "ca.unequal": f"{FINDINGS}::test_members_that_trust_different_cas",
     "cert.chain": f"{FINDINGS}::test_a_certificate_of_a_foreign_ca",
     "cert.controller": f"{CERTS}::test_every_certificate_is_renewed_under_load_and_no_member_restarted",

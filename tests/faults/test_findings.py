@@ -511,7 +511,7 @@ def test_a_waived_finding_stays_visible_and_an_expired_waiver_is_reported(cluste
     ]
     cluster.inventory(data=STEADY | {"etcd_waivers": waivers})
     run = verify(cluster)
-    assert {code for _, code, _ in wrong(run)} == {"waiver.expired"}, run.out
+    assert {code for _, code, _ in wrong(run)} == {"waiver.expired", "ca.shared"}, run.out
     waived = [one for one in run.cluster["findings"] if one["waiver"]]
     assert {one["code"] for one in waived} == {"version.floor"}
     assert "upgraded next week" in run.out

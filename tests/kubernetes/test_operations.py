@@ -21,7 +21,7 @@ from tests.lab.workspace import MANIFEST, PROGRAM
 pytestmark = pytest.mark.lab
 
 PKI = "/etc/kubernetes/pki"
-DEDICATED = ("--set", "etcd_ca=dedicated")
+OWN_CA = ("--set", "etcd_ca=intermediate")
 CLIENT_FILES = {
     "caFile": ("ca.pem", f"{PKI}/external-ca.crt"),
     "certFile": ("client.pem", f"{PKI}/external-client.crt"),
@@ -49,13 +49,13 @@ def test_the_ca_is_replaced_and_the_api_stays_up(plane: Plane) -> None:
     former = (plane.workspace.directory / "certs/example/ca.pem").read_text()
     with plane.writing() as writer:
         with plane.step("certs rotate-ca") as pauses:
-            run = plane.run("certs", "rotate-ca", *DEDICATED)
+            run = plane.run("certs", "rotate-ca", *OWN_CA, "--clients-use-new")
         assert writer.lost() == set()
     assert pauses["any"] < NO_OUTAGE
-    assert (run.cluster["authority"]["kind"], run.cluster["authority"]["phase"]) == ("dedicated", "settled")
+    assert (run.cluster["authority"]["kind"], run.cluster["authority"]["phase"]) == ("intermediate", "settled")
     for host in HOSTS:
         assert former not in plane.lab.run(host, f"cat {plane.flags(host, 'kube-apiserver')['etcd-cafile']}").stdout
-    assert wrong(plane.workspace.run("verify", *DEDICATED)) == set()
+    assert wrong(plane.workspace.run("verify", *OWN_CA)) == set()
     assert plane.deploy_pod("after-the-rotation") in HOSTS
 
 

@@ -66,11 +66,14 @@ def test_api_servers_get_the_files_of_a_rotation_and_keep_writing_throughout(fre
     assert workspace.run("certs").cluster["outcome"] == "unchanged"
     assert workspace.run("certs", "rotate-ca", *DEDICATED, "--dry-run").steps("add-ca")
 
-    run = workspace.run("certs", "rotate-ca", *DEDICATED)
+    paused = workspace.run("certs", "rotate-ca", *DEDICATED)
+    assert (paused.code, paused.cluster["authority"]["phase"]) == (0, "trust-both")
+    assert paused.cluster["notes"][-1] == Mentions("paused", "--clients-trust-new")
+    run = workspace.run("certs", "rotate-ca", *DEDICATED, "--clients-trust-new", "--clients-use-new")
     assert run.code == 0, run.out + run.err
     assert (run.cluster["authority"]["kind"], run.cluster["authority"]["phase"]) == ("dedicated", "settled")
     assert [step["action"] for step in run.cluster["plan"] if not step["host"]] == [
-        *("add-ca", "switch-signer", "issue-client", "retire-ca")
+        *("switch-signer", "issue-client", "retire-ca")
     ]
     old = (folder(workspace) / "ca.pem").read_bytes()
     (place,) = (folder(workspace) / "authorities").iterdir()

@@ -11,7 +11,7 @@ import pytest
 from nornir_etcd.lab.clusters import DEFAULT_VERSION, build, role
 from nornir_etcd.lab.clusters.site import Site
 from tests.faults.boundaries import Watched
-from tests.lab.workspace import ETCDCTL, MANIFEST, Workspace
+from tests.lab.workspace import ETCDCTL, MANIFEST, SHARED_CA, Workspace
 from tests.lab.writer import Writer
 from tests.mentions import Mentions
 
@@ -28,7 +28,7 @@ PAGE = Path(__file__).parents[2] / "docs" / "how-to" / "from-the-role.md"
 @pytest.fixture
 def workspace(fresh_lab: Lab, tmp_path: Path) -> Workspace:
     made = Workspace(fresh_lab, tmp_path)
-    made.inventory()
+    made.inventory(data={"etcd_ca": "intermediate", "etcd_waivers": [SHARED_CA]})  # as in a workspace of `init`
     build(fresh_lab, "role", directory=tmp_path / "certs/example")
     return made
 

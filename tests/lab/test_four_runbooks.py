@@ -12,7 +12,7 @@ from tests.lab import pages
 from tests.lab.releases import FORMER, LATER, NO_UPGRADE
 from tests.lab.runs import WAIVED
 from tests.lab.upgrades import upgraded, versions, writer
-from tests.lab.workspace import ONE_LEADER, Run, Workspace
+from tests.lab.workspace import ETCDCTL, ONE_LEADER, Run, Workspace
 from tests.last_line import DONE
 from tests.needs import cannot_run
 
@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.lab
 
-SETTINGS = ONE_LEADER | WAIVED | {"etcd_timeout": 10}
-"""In `make test`, the unit tests keep both cores busy meanwhile."""
+SETTINGS = ONE_LEADER | WAIVED | {"etcd_timeout": 10, "etcd_ca": "intermediate"}
+"""The CA is that of a new workspace. In `make test`, the unit tests keep both cores busy meanwhile."""
 NAME = "etcd.example.com"
 SERVED_NAMES = "openssl s_client -connect 127.0.0.1:2379 </dev/null | openssl x509 -noout -ext subjectAltName"
 
@@ -70,6 +70,8 @@ def deploy(workspace: Workspace) -> None:
     workspace.inventory(data=SETTINGS | {"etcd_version": FORMER})
     run = script(workspace, "deploy")
     assert [member["healthy"] for member in run.cluster["members"]] == [True] * 3
+    assert run.findings("ca.shared", "ok")
+    workspace.lab.run("node-1", f"{ETCDCTL} member list -w table && {ETCDCTL} endpoint health --cluster")
     assert workspace.deploy().cluster["outcome"] == "unchanged"
 
 

@@ -62,8 +62,7 @@ def test_it_takes_empty_hosts_to_an_upgraded_cluster_once_somebody_confirms(work
     after = workspace.verify("--set", f"etcd_version={later}")
     assert questions == [Mentions(command, after.cluster["name"]) for command in ("certs", "deploy", "upgrade")]
     assert "3 of 3 members healthy" in shown["verify"]
-    assert "(check ca.shared)" in shown["deploy"], "the first deploy shows its advice"
-    assert "(check ca.shared)" not in shown["upgrade"]
+    assert "(check ca.shared)" in shown["verify"]
     assert "/etc/kubernetes/pki/etcd/etcd.pem" in shown["certs-status"]
     assert versions(after) == {str(parse_version(later))}
     assert after.amiss == []

@@ -50,6 +50,8 @@ ONLY_FOR_RUNS = re.compile(
 """Settings that leave no trace on a host."""
 OF_ANY_LAB = {"member.disk.fsync", "member.disk.commit", "member.slow", "ca.shared"}
 """Warnings that the disks and cores of the machine decide, while other tests run, and that of an unset `etcd_ca`."""
+SHARED_CA = {"code": "ca.shared", "reason": "a lab"}
+"""Most tests leave `etcd_ca` unset. Without this waiver, its warning would be the first line of every report."""
 
 
 @dataclass(frozen=True)
@@ -110,6 +112,9 @@ class Workspace:
     ) -> None:
         """Write the inventory: `data` for the group etcd, `hosts` for single hosts (None leaves one out)."""
         data = QUICK_KUBELET | (data or {})
+        waivers = data.get("etcd_waivers", [])
+        if "etcd_ca" not in data and all(waiver["code"] != SHARED_CA["code"] for waiver in waivers):
+            data["etcd_waivers"] = [*waivers, SHARED_CA]
         write_inventory(self.lab, self.directory, groups={"etcd": {"data": data}}, hosts=hosts or {}, ipv6=ipv6)
         config = yaml.safe_load((self.directory / "config.yaml").read_text())
         log = str(self.directory / "nornir.log")

@@ -198,7 +198,8 @@ def new_ca(stage: Stage) -> Job:
     deployed(stage)
     start_apiserver(stage.workspace, "node-1")
     want(stage, etcd_ca="dedicated")
-    return Job(program("certs rotate-ca --accept-downtime"), serves_other(stage, "-ext authorityKeyIdentifier"))
+    rotate = program("certs rotate-ca --accept-downtime --clients-trust-new --clients-use-new")
+    return Job(rotate, serves_other(stage, "-ext authorityKeyIdentifier"))
 
 
 def new_release(stage: Stage, hosts: Sequence[str] = THREE) -> Job:

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 MODES = ("manifest", "systemd")
 RESTORE = "restore --confirm example"
 RECOVER = "recover --confirm example"
+CLIENTS_READY = "--clients-trust-new --clients-use-new"
 HEALTH_TIMEOUT = 60
 """If five members start at the same moment, etcd's initial corruption check waits 7 s for each of the four peers."""
 
@@ -149,7 +150,7 @@ def _in_a_move(size: int) -> list[Boundary]:
 
 def _rotation(cluster: Cluster, _: Writer) -> Work:
     want(cluster.stage, cluster.hosts, **cluster.settings(), etcd_ca="dedicated")
-    return Work("certs rotate-ca --accept-downtime", cluster.hosts)
+    return Work(f"certs rotate-ca --accept-downtime {CLIENTS_READY}", cluster.hosts)
 
 
 def _in_a_rotation(size: int) -> list[Boundary]:
@@ -230,7 +231,7 @@ UNFINISHED = {
     STARTED_RESTORE: Unfinished(_restore, _after_the_start, apiservers=(0, 1)),
     RECOVERY: Unfinished(_recovery, _in_a_recovery, (3, 5), apiservers=(0, 1)),
     "move": Unfinished(_move, _in_a_move),
-    "CA rotation": Unfinished(_rotation, _in_a_rotation, apiservers=(1,)),  # without one, it pauses for the clients
+    "CA rotation": Unfinished(_rotation, _in_a_rotation, apiservers=(1,)),
     "upgrade": Unfinished(_upgrade, _in_an_upgrade, (3, 5), _deploy_former_release),
     "join": Unfinished(_join, _in_a_join, (3, 5), _deploy_two_fewer),
     "removal": Unfinished(_removal, _in_a_removal, (3, 5)),

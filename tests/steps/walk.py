@@ -21,7 +21,7 @@ from tests.steps.pairs import COMMANDS
 from tests.steps.scenarios import program, succeed
 from tests.steps.stage import FIVE, comes_true
 from tests.steps.trial import INTERVAL, RUN_TIMEOUT, first_line, has_crashed, member_differences
-from tests.steps.unfinished import RECOVERY, STARTED_RESTORE, UNFINISHED, Cluster, lose_quorum
+from tests.steps.unfinished import CLIENTS_READY, RECOVERY, STARTED_RESTORE, UNFINISHED, Cluster, lose_quorum
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -147,6 +147,8 @@ class Walk:
             elif command:
                 name, *words = shlex.split(command)
                 assert name == "nornir-etcd", f"a remedy has a command without a host: {remedy}"
+                if words[:2] == ["certs", "rotate-ca"]:  # It would pause, and ask for this.
+                    words += CLIENTS_READY.split()
                 run = self._type(words)
             if run and not any(step["status"] == "done" for step in run.cluster["plan"]):
                 useless.add(command)

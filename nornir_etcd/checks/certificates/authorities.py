@@ -95,7 +95,7 @@ def _check_expiring(check: Check) -> Finding:
     Cause: The CA is near the end of its lifetime. Renewing certificates does not extend it, and they all expire with
     it.
 
-    Remedy: Run `nornir-etcd certs rotate-ca` while the CA is valid. If the cluster's `ca.pem` expires too, set
+    Remedy: Run `nornir-etcd certs rotate-ca` while the CA is valid. If the cluster's CA expires too, set
     `etcd_ca` to `dedicated` first, because a CA below it ends with it. If another tool manages the certificates,
     replace the CA by hand.
     """

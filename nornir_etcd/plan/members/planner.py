@@ -246,9 +246,10 @@ def _preparation_waves(
     certificates = plan_certificates(desired._replace(scope=joining | moving), state, store, moving=moving)
     # A member that moves gets its new files when its peers connect to its new address.
     placing = tuple(step for step in certificates.place if step.host not in moving)
-    issuing = tuple(step for step in certificates.issue if step.action != Action.ISSUE_APISERVER)
     refusals = [*certificates.refusals, *releases.version_refusals(state, joining=True)]
-    return ordered_waves(issuing, [images.pull_steps(state, joining), placing]), refusals
+    return ordered_waves(
+        certificates.issue, [images.pull_steps(state, joining), placing, certificates.clients]
+    ), refusals
 
 
 def _consents(state: ClusterState, changes: Sequence[MembershipChange], narrow: str) -> Iterator[Consent]:

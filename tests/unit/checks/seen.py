@@ -26,6 +26,8 @@ WARNING = Severity.WARNING
 CRITICAL = Severity.CRITICAL
 UNKNOWN = Severity.UNKNOWN
 DEAD = Unknown("master-3: no route to host")
+SHARED_CA = ("ca.shared", WARNING)
+"""Every cluster here has this finding, because `etcd_ca` is unset."""
 
 
 def check(facts: ClusterFacts) -> list[Finding]:
@@ -57,12 +59,14 @@ def findings(world: World, seen: ClusterObservation | None = None) -> dict[tuple
 def explained(world: World) -> list[Finding]:
     """Return what verify finds, with causes."""
     seen = evidence(world)
-    return with_unfinished(causes.with_causes(check(seen), seen, KINDS, check), seen)
+    found = [one for one in check(seen) if (one.code, one.severity) != SHARED_CA]
+    return with_unfinished(causes.with_causes(found, seen, KINDS, check), seen)
 
 
 def bad(world: World) -> dict[tuple[str, str], Severity]:
-    """Return every finding that is neither ok nor an advice."""
-    return {key: one.severity for key, one in findings(world).items() if one.severity not in (OK, ADVICE)}
+    """Return every finding that is neither ok nor an advice, except `SHARED_CA`."""
+    found = {key: one for key, one in findings(world).items() if (one.code, one.severity) != SHARED_CA}
+    return {key: one.severity for key, one in found.items() if one.severity not in (OK, ADVICE)}
 
 
 def endpoint(world: World, name: str, **changes: object) -> None:

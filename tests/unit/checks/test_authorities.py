@@ -14,7 +14,7 @@ from nornir_etcd.pki.authority import make_authority
 from nornir_etcd.plan.certificates.issue import leaf_request
 from tests.mentions import Mentions
 from tests.unit.builders import NOW, World, authority, deployed, pair
-from tests.unit.checks.seen import ADVICE, CRITICAL, DEAD, OK, UNKNOWN, WARNING, findings, host
+from tests.unit.checks.seen import CRITICAL, DEAD, OK, UNKNOWN, WARNING, findings, host
 
 if TYPE_CHECKING:
     from nornir_etcd.pki.authority import Authority
@@ -99,10 +99,11 @@ def test_a_ca_that_cannot_be_read_is_unknown(text: str | None) -> None:
     assert findings(world)["cert.chain", "master-2"].severity is UNKNOWN
 
 
-def test_etcd_that_trusts_the_general_ca_is_an_advice_once_for_the_cluster() -> None:
+def test_etcd_that_trusts_the_general_ca_is_a_warning_once_for_the_cluster() -> None:
     one = found(deployed(), "ca.shared")
-    assert one.severity is ADVICE
+    assert one.severity is WARNING
     assert GENERAL in one.message
+    assert one.remedy == Mentions("etcd_ca", "intermediate", "`nornir-etcd certs rotate-ca`")
     assert one.evidence == {"members": "master-1, master-2, master-3"}
 
 
@@ -121,7 +122,7 @@ def test_a_bundle_that_holds_the_general_ca_is_shared() -> None:
     world = deployed()
     for name in world.names:
         texts(world, name, trusted=other().pem.decode() + authority().pem.decode())
-    assert found(world, "ca.shared").severity is ADVICE
+    assert found(world, "ca.shared").severity is WARNING
 
 
 def test_a_general_ca_that_cannot_be_read_is_unknown_unless_another_host_has_it() -> None:
@@ -130,7 +131,7 @@ def test_a_general_ca_that_cannot_be_read_is_unknown_unless_another_host_has_it(
         texts(world, name, general=None)
     assert found(world, "ca.shared").severity is UNKNOWN
     texts(world, "master-3", general=authority().pem.decode())
-    assert found(world, "ca.shared").severity is ADVICE
+    assert found(world, "ca.shared").severity is WARNING
 
 
 def test_members_that_trust_different_cas_are_critical() -> None:
