@@ -174,9 +174,11 @@ def argument(name: str, value: str = "") -> str:
 
     Args:
         name: the argument's name in Python.
-        value: a suffix such as `=True`. It is appended to the Python keyword, but not to an option.
+        value: a suffix such as `=True`. It is appended to the Python keyword, but not to an option. `=False` gives
+            `--no-NAME` for a flag that is on by default.
     """
-    return current_options().get(name, name + value)
+    options = current_options()
+    return options.get(name + value) or options.get(name, name + value)
 
 
 def problem_line(host: str, problem: str, expected: str, found: str, remedy: str) -> str:

@@ -121,6 +121,8 @@ def _row(parameter: Any) -> tuple[str, str, str]:
     meaning += f" One of {codes(choices)}." if len(choices) > 1 else ""
     meaning += f" Environment variable: `{parameter.envvar}`." if parameter.envvar else ""
     default = code(parameter.default) if parameter.default else ""
+    if parameter.default is True:
+        default = code(flag(parameter))
     return codes(names), meaning, "required" if parameter.required else default
 
 

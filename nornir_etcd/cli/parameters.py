@@ -53,11 +53,19 @@ def _common_parameters() -> dict[str, Parameter]:
 
 
 def option_names() -> dict[str, str]:
-    """Return the long option for each argument name, so that messages can say `--dry-run` instead of `dry_run`."""
-    return {
+    """Return the long option for each argument name, so that messages can say `--dry-run` instead of `dry_run`.
+
+    The option that turns a default off has the key `NAME=False`.
+    """
+    names = {
         name: _option_spellings(parameter)[-1]
         for name, parameter in (_built_in_arguments() | _common_parameters()).items()
     }
+    for runbook in commands().values():
+        for name, parameter in _annotated_parameters(runbook).items():
+            if _is_on_by_default(parameter):
+                names[f"{name}=False"] = _negated(names[name])
+    return names
 
 
 def user_argument_names(runbook: Callable[..., Any]) -> tuple[str, ...]:
@@ -108,6 +116,16 @@ def _option_spellings(parameter: Parameter) -> list[str]:
     return [option.name] if option.name.startswith("--") else [option.name, name]
 
 
+def _is_on_by_default(parameter: Parameter) -> bool:
+    """Whether an argument is a flag that needs a second option, `--no-...`, to turn it off."""
+    option = option_of(parameter.annotation)
+    return option is not None and bool(option.text) and not option.kind and parameter.default is True
+
+
+def _negated(option: str) -> str:
+    return f"--no-{option.removeprefix('--')}"
+
+
 def _typer_option(parameter: Parameter) -> Parameter:
     option = option_of(parameter.annotation) or Option("")
     kind = option.kind or get_args(parameter.annotation)[0]
@@ -121,9 +139,13 @@ def _typer_option(parameter: Parameter) -> Parameter:
         kind = list[str] | None
         default = None
         text += " Repeatable."
+    *short_names, long_name = _option_spellings(parameter)
+    if _is_on_by_default(parameter):
+        long_name += f"/{_negated(long_name)}"
     typer_option = typer.Option(
         default,
-        *_option_spellings(parameter),
+        *short_names,
+        long_name,
         metavar=option.value,
         help=text,
         min=0 if option.value == "N" else None,

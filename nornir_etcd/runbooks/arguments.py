@@ -26,7 +26,8 @@ class Option(NamedTuple):
 
     Attributes:
         text: the help text; empty if the argument has no option on the command line.
-        value: the placeholder for the option's value; None for a flag.
+        value: the placeholder for the option's value; None for a flag. A flag whose argument is True by default also
+            gets `--no-NAME`.
         name: the option's name, if it differs from the argument's name.
         kind: the option's type, if it differs from the argument's type.
         python: the help text for Python callers, if it differs from `text`.

@@ -21,7 +21,8 @@ def unknown_words(line: str) -> list[str]:
         if command.name == "run":  # The remaining words belong to the script.
             break
         if word.startswith("-"):
-            option = next((one for one in command.params if word.partition("=")[0] in one.opts), None)
+            name = word.partition("=")[0]
+            option = next((one for one in command.params if name in (*one.opts, *one.secondary_opts)), None)
             if option is None:
                 wrong.append(word)
             elif "=" not in word and not getattr(option, "is_flag", False):

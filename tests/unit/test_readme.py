@@ -184,7 +184,8 @@ def shell_lines(page: str) -> list[str]:
 
 def parameters(command: Any) -> dict[str, Any]:
     """Return the options of a command, by each of their names."""
-    return {name: one for one in command.params if one.param_type_name == "option" for name in one.opts}
+    options = [one for one in command.params if one.param_type_name == "option"]
+    return {name: one for one in options for name in (*one.opts, *one.secondary_opts)}
 
 
 @cache
