@@ -1,7 +1,7 @@
 """Rebuild a cluster from the newest remaining data, after it has permanently lost its quorum.
 
 nornir-etcd run runbooks/recover.py --dry-run
-nornir-etcd run runbooks/recover.py --lost master-2,master-3 --write-again
+nornir-etcd run runbooks/recover.py --lost master-2,master-3
 """
 
 from nornir_etcd import recover

@@ -65,12 +65,14 @@ class Write(NamedTuple):
         keys: the keys that the request may change.
         size: the size of the request in bytes.
         operation: the request as an etcdserverpb.RequestOp, for replaying it; empty for the kind `other`.
+        user: the user of etcd who has sent the request; empty if it names none.
     """
 
     kind: WriteKind
     keys: tuple[KeyRange, ...]
     size: int
     operation: bytes = b""
+    user: bytes = b""
 
     def __repr__(self) -> str:
         """Return a representation without the secret values."""
@@ -244,25 +246,26 @@ def decode_write(data: bytes) -> Write | None:
         if request.HasField("v2") or request.HasField("range"):
             return None
         operation = wal_message("RequestOp")
+        user = request.header.username
         if request.put:
-            return _describe_write("put", operation(request_put=request.put))
+            return _describe_write("put", operation(request_put=request.put), user)
         if request.delete_range:
-            return _describe_write("delete", operation(request_delete_range=request.delete_range))
+            return _describe_write("delete", operation(request_delete_range=request.delete_range), user)
         if request.txn:
-            return _describe_write("txn", operation(request_txn=request.txn))
+            return _describe_write("txn", operation(request_txn=request.txn), user)
     except DecodeError:
         return None
     is_write = request.lease_grant or request.lease_revoke or request.compaction or request.alarm
     return Write("other", (), len(data)) if is_write else None
 
 
-def _describe_write(kind: WriteKind, operation: Any) -> Write | None:
+def _describe_write(kind: WriteKind, operation: Any, user: bytes) -> Write | None:
     """Return the `Write` for a RequestOp; None for a transaction that only reads."""
     try:
         keys = tuple(dict.fromkeys(_changed_keys(operation)))
     except RecursionError:  # The transaction is nested too deeply to find the keys that it may change.
         return Write("other", (), operation.ByteSize())
-    return Write(kind, keys, operation.ByteSize(), operation.SerializeToString()) if keys else None
+    return Write(kind, keys, operation.ByteSize(), operation.SerializeToString(), user) if keys else None
 
 
 def _changed_keys(operation: Any, depth: int = 0) -> Iterator[KeyRange]:

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from nornir_etcd.etcd_client import messages
+from nornir_etcd.etcd_client.permissions import covers, writable_keys
 from nornir_etcd.etcd_client.revisions import oldest_revision
-from nornir_etcd.etcd_client.rpc import call_etcd
+from nornir_etcd.etcd_client.rpc import auth_enabled, call_etcd
 from nornir_etcd.exceptions import EtcdRefused
 
 if TYPE_CHECKING:
@@ -56,13 +58,8 @@ class _Baseline:
         """Return the revision of the replay's last write to all of these keys, or else `since`."""
         revisions = [self._written.get(keys, self._since)]
         if not keys.end:
-            revisions += [self._written[written] for written in self._ranges if _contains(written, keys.key)]
+            revisions += [self._written[written] for written in self._ranges if covers([written], keys)]
         return max(revisions)
-
-
-def _contains(keys: KeyRange, key: bytes) -> bool:
-    """Return whether a range contains a key. For etcd, a range that ends with a zero byte alone has no upper limit."""
-    return keys.key <= key and (key < keys.end or keys.end == b"\0")
 
 
 def repeat_writes(
@@ -71,6 +68,9 @@ def repeat_writes(
     """Replay writes in order, each in its own transaction, and return their outcomes.
 
     A deletion counts as a change, unless the key was also created after `since`, or the deletion has been compacted.
+
+    etcd checks permissions only when it applies an entry (server/etcdserver/apply_auth.go), so a log also has the
+    requests that were denied. If authentication is on, a write is therefore only replayed if its user may make it.
 
     Args:
         client: the client of the connection plugin `etcd`.
@@ -83,16 +83,26 @@ def repeat_writes(
         EtcdError: the member does not answer. It is safe to run again, because no write is applied twice.
     """
     baseline = _Baseline(since, oldest_revision(client, timeout=timeout))
+    has_users = auth_enabled(client, timeout=timeout)
+    writable = cache(partial(writable_keys, client, timeout=timeout))
     outcomes = []
     for write in writes:
         reason = "etcd does not allow repeating it"
         if write.operation:
             try:
-                reason = _repeat_write(client, write, baseline, timeout)
+                denial = _denial(write, writable) if has_users else ""
+                reason = denial or _repeat_write(client, write, baseline, timeout)
             except EtcdRefused as error:  # For example, the key's lease has expired.
                 reason = f"etcd refuses it: {error.found}"
         outcomes.append(WriteOutcome(write, reason))
     return outcomes
+
+
+def _denial(write: Write, writable: Callable[[bytes], list[KeyRange]]) -> str:
+    """Return why etcd would deny a write to the user who has sent it; empty if it would not."""
+    if write.user and all(covers(writable(write.user), keys) for keys in write.keys):
+        return ""
+    return "its user has no permission for it"
 
 
 def _repeat_write(client: MultiEndpointEtcd3Client, write: Write, baseline: _Baseline, timeout: float) -> str:
@@ -103,10 +113,16 @@ def _repeat_write(client: MultiEndpointEtcd3Client, write: Write, baseline: _Bas
     answer = call_etcd(client, "KV/Txn", timeout, compare=unchanged, success=[operation], failure=reads)
     if not answer.succeeded:
         return "" if _is_applied(write, operation, answer) else "changed since"
-    if write.kind == "txn" and not answer.responses[0].response_txn.succeeded:
-        return "its own condition does not hold"
+    if not _has_written(answer):  # A transaction may write on either branch.
+        return "" if answer.responses[0].response_txn.succeeded else "its own condition does not hold"
     baseline.record(write, answer.header.revision)
     return ""
+
+
+def _has_written(answer: Any) -> bool:
+    """Return whether the branch that a transaction has taken does more than read."""
+    others = (response for response in answer.responses if not response.HasField("response_range"))
+    return any(not response.HasField("response_txn") or _has_written(response.response_txn) for response in others)
 
 
 def _unchanged_condition(

@@ -4,7 +4,7 @@
 signature and docstring, and finds a new file by itself. `commands/NAME.py` describes what the command does. That file
 is only imported for a call, because `--help` must be quick, and so must not load Nornir.
 
-For example, `recover(nr, hosts="master-1", write_again=True)` does three things:
+For example, `recover(nr, hosts="master-1", write_again=False)` does three things:
 
 1. It calls `recover_command`, which returns a `Command`. That function takes the planner's input `Recovery`, whose
    field `write_again` gets the argument of the same name.

@@ -27,16 +27,18 @@ def recover(
             "Hosts that are permanently lost, or whose disks must not be used.", "NAME,...", kind=str, read=parse_names
         ),
     ] = (),
-    write_again: Annotated[bool, Option("Repeat writes that may not have been committed.")] = False,
+    write_again: Annotated[
+        bool, Option("Repeat the last writes in the log, which clients may have seen acknowledged.")
+    ] = True,
     confirm: Confirm = None,
     events: EventListener = None,
 ) -> "Report":
     """Rebuild a cluster that has permanently lost its quorum.
 
     Uses the newest disk that is left, to lose as little as possible. Reads the raft log on every disk, stops all
-    members, applies the log to a copy of the newest data, and starts that copy as a new cluster. The other hosts join
-    it. The old data is kept. If the new cluster does not start, the previous state is put back. To continue an
-    interrupted recovery, run the same command again.
+    members, applies the log to a copy of the newest data, and starts that copy as a new cluster. The last writes in the
+    log are repeated there, and the other hosts join it. The old data is kept. If the new cluster does not start, the
+    previous state is put back. To continue an interrupted recovery, run the same command again.
 
     If enough members still have their data, start them instead: then nothing is lost.
     """

@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+from contextlib import closing
 from typing import TYPE_CHECKING
 
+import grpc
 import pytest
+from etcd3 import etcdrpc
 
+from nornir_etcd.etcd.raft_log import decode_write, intact_entries
 from nornir_etcd.etcd.wal import wal_message
+from nornir_etcd.etcd_client import messages
 from nornir_etcd.etcd_client.rpc import call_etcd, member_status
 from nornir_etcd.etcd_client.write_again import repeat_writes
 from tests.contract import clients
@@ -83,3 +88,48 @@ def test_a_change_is_noticed_after_a_compaction_and_a_deletion_may_be_repeated(t
         for _ in ("first run", "resumed run"):
             outcomes = repeat_writes(client, [put(b"a", b"lost"), delete(b"gone")], since=since, timeout=5)
             assert [outcome.reason for outcome in outcomes] == ["changed since", ""]
+
+
+def test_a_transaction_that_writes_on_its_other_branch_counts_as_repeated(tmp_path: Path) -> None:
+    with EtcdCluster(tmp_path) as cluster, clients.client_of(cluster) as client:
+        since = clients.put(client, b"a")
+        is_missing = [{"result": 0, "target": 2, "key": b"a", "mod_revision": 0}]
+        writing = [{"request_put": {"key": b"a", "value": b"1"}}]
+        create = messages.TxnRequest(compare=is_missing, success=writing, failure=[{"request_range": {"key": b"a"}}])
+        update = messages.TxnRequest(compare=is_missing, failure=writing)
+        writes = [request(txn=create.SerializeToString()), request(txn=update.SerializeToString()), put(b"a", b"2")]
+        reasons = [outcome.reason for outcome in repeat_writes(client, writes, since=since, timeout=5)]
+        assert reasons == ["its own condition does not hold", "", ""]
+        assert client.get("a")[0] == b"2"
+
+
+def test_a_write_that_etcd_has_denied_to_its_user_is_not_repeated_by_root(tmp_path: Path) -> None:
+    with EtcdCluster(tmp_path) as cluster, clients.client_of(cluster) as client:
+        since = clients.put(client, b"secret")
+        auth = client.authstub
+        for user, role in (("root", "root"), ("client", "app")):
+            auth.UserAdd(etcdrpc.AuthUserAddRequest(name=user, password="x"), timeout=30)  # noqa: S106 - a test's own
+            auth.RoleAdd(etcdrpc.AuthRoleAddRequest(name=role), timeout=5)
+            auth.UserGrantRole(etcdrpc.AuthUserGrantRoleRequest(user=user, role=role), timeout=5)
+        for kind, key, end in (
+            ("READWRITE", b"app/a", b"app/m"),
+            ("WRITE", b"app/m", b"app0"),
+            ("READ", b"secret", b""),
+        ):
+            grant = {"permType": kind, "key": key, "range_end": end}
+            auth.RoleGrantPermission(etcdrpc.AuthRoleGrantPermissionRequest(name="app", perm=grant), timeout=5)
+        auth.AuthEnable(etcdrpc.AuthEnableRequest(), timeout=5)
+        with pytest.raises(grpc.RpcError, match="permission denied"):
+            client.delete("secret")
+        entries = intact_entries(next(tmp_path.rglob("*.wal")).read_bytes())
+        denied = list(filter(None, (decode_write(entry.data) for entry in entries if entry.type == 0)))[-1]
+        assert (denied.kind, denied.user) == ("delete", b"client")
+        allowed = [delete(b"app/b", b"app/x"), put(b"app/b", b"1")]
+        writes = [write._replace(user=b"client") for write in (*allowed, delete(b"app/b", b"\0"), put(b"app0", b"1"))]
+        writes += [denied, *(put(b"other", b"1")._replace(user=user) for user in (b"", b"unknown", b"root"))]
+        leaf = cluster.ca.leaf("root")
+        with closing(cluster.open(cluster.nodes[0], cert=str(leaf.cert), key=str(leaf.key))) as plugin:
+            outcomes = repeat_writes(plugin.connection, writes, since=since, timeout=5)
+            assert [not outcome.reason for outcome in outcomes] == [True, True, *5 * [False], True]
+            keys = call_etcd(plugin.connection, "KV/Range", 5, key=b"a", range_end=b"z").kvs
+            assert [pair.key for pair in keys] == [b"app/b", b"other", b"secret"]

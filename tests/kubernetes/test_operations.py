@@ -92,7 +92,7 @@ def test_a_lost_quorum_is_recovered_and_the_controllers_continue(plane: Plane) -
         eventually(lambda: '"Leader" : 0\n' in plane.lab.run("node-1", status).stdout, "no leader")
         before = writer.between(0, time.time())
         with plane.step("recover"):
-            plane.run("recover", "--confirm", "etcd", "--write-again")
+            plane.run("recover", "--confirm", "etcd")
         assert writer.lost() == set()
     assert writer.writes[-1].revision > max(write.revision for write in before)
     assert plane.deploy_pod("after-the-recovery") in HOSTS

@@ -11,7 +11,7 @@ import pytest
 
 from tests.lab import apiserver
 from tests.lab.releases import each_release, version_setting
-from tests.lab.workspace import ETCDCTL, ONE_LEADER, Workspace
+from tests.lab.workspace import ETCDCTL, MANIFEST, ONE_LEADER, Workspace
 from tests.lab.writer import Writer
 from tests.mentions import Mentions
 
@@ -61,7 +61,7 @@ def test_a_lost_quorum_is_rebuilt_and_no_acknowledged_write_is_missing(workspace
         refused = workspace.run("recover", "--confirm", "other")
         assert refused.code == 3
         assert Mentions("confirm", "(example)") in refused.out.splitlines()
-        run = workspace.run("recover", "--confirm", "example", "--write-again")
+        run = workspace.run("recover", "--confirm", "example")
         assert run.code == 0, run.out
         verdict = writer.stop()
     lines = [line.removeprefix(LISTED) for line in run.cluster["notes"] if line.startswith(LISTED)]
@@ -73,6 +73,29 @@ def test_a_lost_quorum_is_rebuilt_and_no_acknowledged_write_is_missing(workspace
     assert verdict.judgement.differing == {}
     assert sum(verdict.acknowledged.values()) > 150
     assert sorted(step["host"] for step in run.steps("start-apiserver")) == list(NODES)
+
+
+@pytest.mark.parametrize(("options", "values"), [((), ["acknowledged"]), (("--no-write-again",), [])])
+def test_an_acknowledged_write_that_the_disk_has_as_uncommitted_survives_unless_that_is_declined(
+    fresh_lab: Lab, tmp_path: Path, release: str, options: tuple[str, ...], values: list[str]
+) -> None:
+    """etcd does not flush a new commit index alone, and here the database does not save it in time either."""
+    workspace = Workspace(fresh_lab, tmp_path)
+    slow_database = {"etcd_extra_args": {"backend-batch-interval": "1h"}}
+    workspace.inventory(data=ONE_LEADER | version_setting(release) | slow_database)
+    workspace.deploy()
+    fresh_lab.run(NODES[2], "pkill -STOP -x etcd")  # Now a write is only acknowledged if the survivor has it.
+    fresh_lab.run(NODES[0], f"until {ETCDCTL} get /; do sleep 1; done", timeout=120)
+    assert fresh_lab.run(NODES[0], f"{ETCDCTL} put /last acknowledged").stdout == "OK\n"
+    fresh_lab.run(NODES[0], f"mv {MANIFEST} /root/ && pkill -KILL -x etcd")
+    for node in NODES[1:]:
+        fresh_lab.run(node, "pkill -KILL -x etcd; find /var/lib/etcd -mindepth 1 -delete")
+    fresh_lab.run(NODES[0], f"mv /root/etcd.yaml {MANIFEST}")
+    run = workspace.run("recover", "--confirm", "example", *options)
+    assert run.code == 0, run.out
+    assert Mentions(LISTED.strip(), "put /last") in run.cluster["notes"]
+    for node in NODES:
+        assert fresh_lab.run(node, f"{ETCDCTL} get /last --print-value-only").stdout.split() == values
 
 
 def test_a_cluster_that_was_full_accepts_writes_after_a_restore_and_after_a_recovery(

@@ -27,7 +27,7 @@ class Recovery(NamedTuple):
     """
 
     lost: frozenset[str] = frozenset()
-    write_again: bool = False
+    write_again: bool = True
 
 
 class SourceDisk(NamedTuple):
@@ -113,5 +113,5 @@ def disk_lines(state: ClusterState, recovery: Recovery) -> Iterator[str]:
     if len(writes) > _MAX_SHOWN_WRITES:
         yield f"{doubt}: {len(writes) - _MAX_SHOWN_WRITES} more"
     if writes and not recovery.write_again:
-        then = f"only a recovery with {argument('write_again')} writes them again"
+        then = f"with {argument('write_again', '=False')}, they are not written again"
         yield f"clients may have been told that these were written; {then}"

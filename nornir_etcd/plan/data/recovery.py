@@ -10,8 +10,9 @@ index 880. Raft compares terms first, so b has the newest disk:
 
 1. All reachable API servers and members stop. The disks are then read again, because the logs may have grown.
 2. The log of b is replayed on a copy of its data. The result starts on b as a new single-member cluster.
-3. The data of a is set aside, and the other hosts join as learners (`plan.members`).
-4. Each API server starts again once the member on its host votes.
+3. The writes at the end of that log are repeated. A leader may have acknowledged them before b learned of their commit.
+4. The data of a is set aside, and the other hosts join as learners (`plan.members`).
+5. Each API server starts again once the member on its host votes.
 
 As in a restore, the names of folders and manifests show how far an interrupted run has come (`progress.py`).
 """
@@ -178,6 +179,8 @@ def _plan_completion(desired: DesiredState, state: ClusterState, store: StoreCon
     kept = [host for host in exchange.readable_hosts(state) if host is not rebuilt and host.is_stopped]
     if rebuilt is None and any(map(state.owner_of_data, kept)):  # These are members of the cluster that serves.
         return Plan(exchange.restart_waves(state, [host for host in kept if host in state.members]), again=True)
+    if rebuilt is not None and (refusal := _unread_log_refusal(desired, state, rebuilt)):
+        return Plan(refusals=(refusal,))
     if rebuilt is not None or kept:
         lost = [member for member in readable if rebuilt and member.entry is None and _has_leftover_data(member)]
         repeated = [rebuilt] if rebuilt and _must_write_again(desired, state, rebuilt) else []
@@ -214,6 +217,16 @@ def _is_rebuilt(member: MemberState) -> bool:
     if isinstance(data, Unknown):
         return False
     return any(restored_cluster_id([member], token) == data.cluster_id for token in data.replaced)
+
+
+def _unread_log_refusal(desired: DesiredState, state: ClusterState, member: MemberState) -> Refusal | None:
+    """Refuse to finish while the last writes in the old log are unknown. No later run would look for them."""
+    disk = state.observation.disks.get(member.name)
+    if not desired.get(Recovery).write_again or not isinstance(disk, Unknown):
+        return None
+    problem = f"the last writes in its old log cannot be read: {disk.reason.removeprefix(f'{member.name}: ')}"
+    remedy = f"run the same command again, or pass {argument('write_again', '=False')} to do without them"
+    return Refusal("data.unreadable", member.name, problem, remedy=remedy)
 
 
 def _must_write_again(desired: DesiredState, state: ClusterState, member: MemberState) -> bool:
@@ -338,6 +351,8 @@ def _consequence(desired: DesiredState, state: ClusterState, source: SourceDisk)
     missing = _missing_writes(desired, state, source)
     loss = f"{missing} would be lost" if missing else "nothing is known to be lost"
     writes = len(uncommitted_writes(source.disk.log))
-    if writes and not desired.get(Recovery).write_again:
-        loss += f"; its uncommitted writes ({writes}) may be lost, unless you pass {argument('write_again')}"
+    if writes and desired.get(Recovery).write_again:
+        loss += f"; its uncommitted writes ({writes}) would be repeated"
+    elif writes:
+        loss += f"; with {argument('write_again', '=False')}, its uncommitted writes ({writes}) would be lost"
     return f"it would be rebuilt from {source}; {loss}; etcd and its API servers would stop meanwhile"

@@ -93,5 +93,5 @@ def test_every_argument_of_a_command_is_used(name: str) -> None:
 
 
 def test_an_argument_reaches_the_field_of_its_name_in_a_planners_input() -> None:
-    command = command_of("recover", lost="a,b", write_again="yes")
-    assert (command.name, command.inputs[0]) == ("recover", Recovery(frozenset("ab"), write_again=True))
+    command = command_of("recover", lost="a,b", write_again="no")
+    assert (command.name, command.inputs[0]) == ("recover", Recovery(frozenset("ab"), write_again=False))

@@ -52,7 +52,7 @@ def seen(world: World, disks: dict[int, Disk | Unknown]) -> ClusterObservation:
     return replace(world.seen or world.observe(), disks={f"master-{number}": one for number, one in disks.items()})
 
 
-def planned(world: World, disks: dict[int, Disk | Unknown], *, gone: Collection[str] = (), again: bool = False) -> Plan:
+def planned(world: World, disks: dict[int, Disk | Unknown], *, gone: Collection[str] = (), again: bool = True) -> Plan:
     recovery = Recovery(frozenset(gone), again)
     desired = desired_by(RECOVER, world.cluster, world.expected, world.names, NOW).with_inputs(recovery)
     return plan_of(RECOVER, desired, seen(world, disks), world.store)
@@ -250,6 +250,10 @@ def test_once_the_new_cluster_answers_old_data_is_put_aside_and_its_last_writes_
     expected = [("set-data-aside", 1), ("keep-former-data", 4), ("keep-former-data", 1)]
     assert actions(found) == ([("write-again", 1), *expected] if again else expected)
     assert found.waves[-1][0].host == node.name  # what shows that something is left goes last
+    assert actions(planned(world, {1: disk(world, 4, 31, uncommitted=())}, again=again)) == expected
+    unread = planned(world, {1: Unknown("master-1: timed out")}, again=again)
+    refusal = Refused("data.unreadable", "master-1", "timed out", "write_again=False")
+    assert (unread.refusals, actions(unread)) == (((refusal,), []) if again else ((), expected))
 
 
 def with_one_member() -> World:
@@ -304,6 +308,8 @@ def test_an_uncommitted_lock_is_no_lost_write() -> None:
     world = lost(3, 1)
     lock = RaftEntry(32, 4, Write("txn", (KeyRange(LOCK_KEY),), 20, b"x"))
     source = disk(world, 4, 32, uncommitted=(UNCOMMITTED, lock))
-    assert planned(world, {1: source}).consents[0].text == Mentions("writes (1)")
+    assert planned(world, {1: source}).consents[0].text == Mentions("writes (1)", "repeated")
+    declined = planned(world, {1: source}, again=False)
+    assert declined.consents[0].text == Mentions("write_again=False", "writes (1) would be lost")
     lines = disk_lines(cluster_state(world.cluster, seen(world, {1: source})), Recovery())
     assert Mentions(LOCK_KEY.decode()) not in list(lines)
