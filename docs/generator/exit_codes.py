@@ -71,7 +71,7 @@ OTHERS: Final = (
     (("report diff",), WORSE, "Something got worse."),
     (("report show", "report diff"), USAGE, "A report cannot be read."),
     (("run",), UNCAUGHT_EXCEPTION, "The script has raised an exception."),
-    (("run",), USAGE, "The file cannot be loaded, or runs nothing."),
+    (("run",), USAGE, "The file cannot be loaded, runs nothing, or would ignore an option."),
     (("init", "adopt", "images list", "lab up", "lab down", "lab status"), USAGE, "Any error."),
 )
 

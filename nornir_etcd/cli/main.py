@@ -171,7 +171,7 @@ def run(
     """Run a runbook or another Python script.
 
     Works like `python FILE`, with the Python in which nornir-etcd is installed. Everything after FILE is passed to the
-    script, including --help. The exit code is that of the script.
+    script, including --help. A script that would ignore an option is not run. The exit code is that of the script.
     """
     run_file(file, arguments or ())
 

@@ -17,9 +17,11 @@ from typing import NoReturn
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.help import SCRIPT_NAME
 from nornir_etcd.cli.interrupt import restore_default_handlers
-from nornir_etcd.cli.script_source import runbook_names, runs_nothing, stub_app
+from nornir_etcd.cli.script_names import Script
+from nornir_etcd.cli.script_options import ignored_option_problem
+from nornir_etcd.cli.script_source import runs_nothing, script_remedy, stub_app
 from nornir_etcd.cli.streams import guard_streams
-from nornir_etcd.cli.wrong_usage import write_usage_error
+from nornir_etcd.cli.wrong_usage import WRONG_USAGE, write_usage_error
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, one_line
 from nornir_etcd.report.exit_codes import INTERRUPTED, USAGE
 from nornir_etcd.util import textfile
@@ -34,30 +36,36 @@ def run_file(file: str, arguments: Sequence[str]) -> None:
 
     Args:
         file: the path as the user has typed it.
-        arguments: the script's arguments, which are passed on unchanged.
+        arguments: the script's arguments, which are passed on unchanged. If it would ignore one, it is not run.
     """
     path = Path(os.path.expanduser(file))  # noqa: PTH111 - Path fails on an unknown user
     absolute = path.absolute()  # The script may change the working directory.
     sys.argv = [str(path), *arguments]
-    SCRIPT_NAME.set(f"nornir-etcd run {shlex.quote(str(path))}")
+    name = f"nornir-etcd run {shlex.quote(str(path))}"
+    SCRIPT_NAME.set(name)
     try:
         tree = _parse(path)
+        if arguments and (problem := ignored_option_problem(Script(tree, absolute), arguments, name)):
+            _write_error(absolute, arguments, WRONG_USAGE)
+            _fail(arguments, USAGE, f"{path} was not run: {problem}")
         _run_as_main(tree, absolute)
     except KeyboardInterrupt as error:  # The text of a `RunInterrupted` says whether the run is complete.
         _fail(arguments, INTERRUPTED, f"{path}: {str(error) or 'interrupted'}")
     except Exception as error:
         if sys.flags.dev_mode:
             raise
-        # In any other script, `--output` may name a file that is not a report.
-        if app := stub_app(str(absolute)):
-            write_usage_error(app, arguments, f"{_location(error, absolute)}: {type(error).__name__}")
+        _write_error(absolute, arguments, f"{_location(error, absolute)}: {type(error).__name__}")
         is_usage = isinstance(error, (InventoryError, SyntaxError, ImportError))
         _fail(arguments, USAGE if is_usage else UNCAUGHT_EXCEPTION, *_describe(error, absolute).split("\n"))
     # This is checked afterwards, because a module that the file imports may call `script`, which exits.
     if runs_nothing(tree):
-        name = next(iter(runbook_names(tree)), "RUNBOOK")
-        remedy = f'import script from nornir_etcd.cli, and end it with `if __name__ == "__main__": script({name})`'
-        _fail(arguments, USAGE, f"{path}: the file starts no runbook; {remedy}")
+        _fail(arguments, USAGE, f"{path}: the file starts no runbook; {script_remedy(tree)}")
+
+
+def _write_error(path: Path, arguments: Sequence[str], error: str) -> None:
+    """Write an error to a runbook's output files. In any other script, `--output` may name a file that is no report."""
+    if app := stub_app(str(path)):
+        write_usage_error(app, arguments, error)
 
 
 def _parse(path: Path) -> ast.Module:

@@ -17,6 +17,7 @@ from nornir_etcd.cli.progress import ProgressProcessor, ResultProcessor
 from nornir_etcd.cli.run_outputs import RunOutputs
 from nornir_etcd.cli.streams import stdout_error
 from nornir_etcd.engine.interruption import RunInterrupted
+from nornir_etcd.engine.isolation import users_code
 from nornir_etcd.report.advised_commands import with_config
 from nornir_etcd.report.console import print_report
 from nornir_etcd.report.events import broadcast_to
@@ -52,7 +53,10 @@ def run_and_report(
         outputs: the record of what was written, which the caller needs if this function raises an error.
     """
     is_shipped = runbook.__module__.startswith("nornir_etcd.runbooks") or hasattr(runbook, "steps")
-    only_reads = values.get("dry_run") or (is_shipped and "dry_run" not in signature(runbook).parameters)
+    dry_run = bool(values.get("dry_run"))
+    if dry_run:  # A user's function may not pass the argument on to its tasks.
+        nr.data.dry_run = True
+    only_reads = dry_run or (is_shipped and "dry_run" not in signature(runbook).parameters)
     interruption = ""
     then = UNCHANGED if only_reads else RERUN_ADVICE
     stream = JsonLinesWriter(session.output or [], whole=session.verbose or bool(session.only_changes))
@@ -66,7 +70,7 @@ def run_and_report(
         if events := arguments.get("events"):
             arguments["events"] = broadcast_to(events, outputs.note_event)
         try:
-            with change_directory(session.workspace()):
+            with change_directory(session.workspace()), users_code(dry_run=dry_run):
                 report = runbook(nr_with_progress, **arguments)
         except RunInterrupted as error:
             report = error.report

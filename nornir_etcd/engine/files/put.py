@@ -9,6 +9,7 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.hosts.file import content_of, read_destination, replace_file
 from nornir_etcd.engine.files.template import render_template
+from nornir_etcd.engine.isolation import is_within_dry_run
 from nornir_etcd.exceptions import CommandFailed, CommandTimeout, ConnectionLost, InventoryError, NornirEtcdError
 from nornir_etcd.plan.file_change import Account, ExpectedFile, parse_mode, plan_file
 from nornir_etcd.ssh.obstacles import write_failure_remedy
@@ -63,7 +64,7 @@ def put_file(  # noqa: PLR0913 - all but the first two are keywords
         expected = ExpectedFile(
             _host_path(path), content_of(source), bits, _account("owner", owner), _account("group", group), secret
         )
-        return _put(task, expected, source, dry_run=task.is_dry_run(dry_run))
+        return _put(task, expected, source, dry_run=task.is_dry_run(dry_run) or is_within_dry_run())
     except NornirEtcdError as error:  # If it were raised, Nornir would put a traceback into the result.
         return _failure(task, error)
 

@@ -3,11 +3,13 @@
 A search finds more than the operator wants back. An object may have been deleted twice, several backups may have it,
 and other objects were deleted on purpose long ago.
 
-At most one state of each name is restored: the newest, and only if it was deleted within an hour of the last deletion.
-The report lists earlier states and deletions, and the operator can select them with a time (`at`).
+At most one state of each name is restored: the newest, and only if the last command has deleted it. Deletions count as
+one command while each follows the last within seconds. If the target itself was deleted in the hour before, what went
+with it is restored too, so that a run can be continued. The report lists earlier states and deletions, and the operator
+can name them, or select them with a time (`at`). `grants.py` is stricter with objects that grant access.
 
 For example, a Secret is deleted at 9:00, a pipeline creates it again, and it is deleted again at 9:20. The second
-Secret is restored. A RoleBinding that was deleted at 7:00 is skipped:
+Secret is restored. A ConfigMap that was deleted at 9:19 is skipped:
 
 >>> from datetime import datetime
 >>> from nornir_etcd.model.objects import ObjectId, StoredObject
@@ -15,16 +17,16 @@ Secret is restored. A RoleBinding that was deleted at 7:00 is skipped:
 ...     times = DeletionTimes(deleted_at=datetime(2027, 1, 2, hour, minute))
 ...     return DeletedObject(StoredObject(name, "history"), create_revision, times)
 >>> secret = ObjectId("secrets", "shop", "db")
->>> binding = ObjectId("rolebindings", "shop", "intern")
->>> deletions = [deletion(secret, 30, 9, 20), deletion(secret, 20, 9, 0), deletion(binding, 10, 7, 0)]
->>> accident = accident_in(deletions, at=None)
+>>> obsolete = ObjectId("configmaps", "shop", "obsolete")
+>>> deletions = [deletion(secret, 30, 9, 20), deletion(secret, 20, 9, 0), deletion(obsolete, 10, 9, 19)]
+>>> accident = accident_in(deletions, ObjectId("namespaces", "", "shop"), at=None)
 >>> print(accident[secret].times.deleted_at)
 2027-01-02 09:20:00
->>> accident[binding].stored.skipped
-'it was deleted more than an hour before the others'
+>>> accident[obsolete].stored.skipped
+'it was deleted before the others'
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import NamedTuple
@@ -33,17 +35,16 @@ from nornir_etcd.model.objects import ObjectId, StoredObject
 from nornir_etcd.plan.undelete.differences import differences
 
 ACCIDENT_WINDOW = timedelta(hours=1)
-"""An object that was deleted more than this long before the last deletion is reported, but not restored."""
+"""If the target was deleted and created again, that deletion no longer counts once a later one is this far from it."""
 LOOK_BACK = timedelta(days=1)
 """Backups are searched until they reach this far back before the last deletion."""
 SAME_MOMENT = timedelta(minutes=1)
 """The report also lists other deletions that are this close in time to the accident."""
 SAME_COMMAND = timedelta(seconds=10)
 """Deletions that follow each other this quickly are attributed to one command, such as `kubectl delete -f`."""
-ROLE_BINDING_RESOURCES = ("rolebindings", "clusterrolebindings")
 _CLOCK_ERROR = timedelta(seconds=3)
 BEFORE_CONTAINER = "it was deleted before its namespace or definition"
-LONG_BEFORE = "it was deleted more than an hour before the others"
+BEFORE_OTHERS = "it was deleted before the others"
 
 
 class DeletionTimes(NamedTuple):
@@ -88,6 +89,7 @@ class DeletedObject:
         is_stale: whether the source is a backup from before the deletion, which lacks later changes.
         is_terminating: whether the source has it only from after its deletion began.
         is_late: whether the source has it only from after the time that the operator has chosen.
+        is_taken_along: whether the source shows that it still existed when its namespace, CRD or owner was deleted.
         earlier_states: earlier objects with the same name and different content, the newest first.
     """
 
@@ -100,6 +102,7 @@ class DeletedObject:
     is_stale: bool = False
     is_terminating: bool = False
     is_late: bool = False
+    is_taken_along: bool = False
     earlier_states: tuple["DeletedObject", ...] = ()
 
     @property
@@ -112,27 +115,61 @@ class DeletedObject:
         return replace(self, stored=replace(self.stored, skipped=reason))
 
 
-def accident_in(deletions: Iterable[DeletedObject], at: datetime | None) -> dict[ObjectId, DeletedObject]:
-    """Return the newest state of each deleted object. Objects deleted long before the rest are marked as skipped.
+def accident_in(
+    deletions: Sequence[DeletedObject], target: ObjectId, at: datetime | None
+) -> dict[ObjectId, DeletedObject]:
+    """Return the newest state of each deleted object. Objects that were deleted earlier are marked as skipped.
 
     Args:
         deletions: the deletions found for one target, the newest source first, and within it the newest object first.
+        target: that target.
         at: the time that the operator has chosen. The search has already dropped objects that were created later.
     """
-    newest = [_newest_state(states) for states in _states_by_name(deletions)]
-    last = last_deletion(newest)
+    newest = {states[0].stored.id: _newest_state(states) for states in _states_by_name(deletions)}
+    last = last_deletion(newest.values())
+    start = last_command_start(newest.values())
+    with_target = _revisions_of_target(deletions, newest.get(target), last)
     chosen = {}
-    for deleted in newest:
+    for name, deleted in newest.items():
         time = deleted.times.latest
-        is_old = bool(last and time and time < last - ACCIDENT_WINDOW)
+        has_gone_with_target = deleted.created < with_target.stop and deleted.revision >= with_target.start
+        is_old = bool(start and time and time < start) and not has_gone_with_target
         if at and last and time and last >= at - _CLOCK_ERROR:
             if time < at - _CLOCK_ERROR:
                 continue
             is_old = False
         if (is_old or deleted.stored.skipped) and (deleted.is_routine or deleted.stored.exists):
             continue
-        chosen[deleted.stored.id] = deleted.skip(LONG_BEFORE) if is_old else deleted
+        chosen[name] = deleted.skip(deleted.stored.skipped or BEFORE_OTHERS) if is_old else deleted
     return chosen
+
+
+def _revisions_of_target(
+    deletions: Iterable[DeletedObject], target: DeletedObject | None, last: datetime | None
+) -> range:
+    """Return the revisions in which a deleted target existed; none if its deletion is not part of the accident."""
+    if target is None or (last and target.times.latest and target.times.latest < last - ACCIDENT_WINDOW):
+        return range(0)
+    states = (state for state in deletions if (state.stored.id, state.created) == (target.stored.id, target.created))
+    return range(target.created, max(state.revision for state in states) + 1)
+
+
+def without_earlier_deletions(
+    accident: Mapping[ObjectId, DeletedObject], in_history: Mapping[ObjectId, DeletedObject], target: ObjectId
+) -> dict[ObjectId, DeletedObject]:
+    """Return the accident that a chosen backup shows, and skip what etcd's history shows to have been deleted earlier."""
+    in_backup = accident.get(target)
+    known = in_history.get(target)
+    has_all_content = known and in_backup and known.created == in_backup.created and not known.is_terminating
+    result = dict(accident)
+    for name, deleted in accident.items():
+        if name == target or deleted.is_routine or deleted.stored.exists:
+            continue
+        if name in in_history:
+            result[name] = deleted.skip(deleted.stored.skipped or in_history[name].stored.skipped)
+        elif has_all_content:
+            result[name] = deleted.skip(BEFORE_OTHERS)
+    return result
 
 
 def _states_by_name(deletions: Iterable[DeletedObject]) -> list[list[DeletedObject]]:
@@ -148,7 +185,9 @@ def _states_by_name(deletions: Iterable[DeletedObject]) -> list[list[DeletedObje
             times = deleted.times
             if first.times.deleted_at:
                 times = first.times._replace(content_at=times.content_at)
-            states[deleted.created] = replace(deleted, times=times).skip(first.stored.skipped)
+            is_taken_along = first.is_taken_along or deleted.is_taken_along
+            better = replace(deleted, times=times, is_taken_along=is_taken_along)
+            states[deleted.created] = better.skip(first.stored.skipped)
     return [list(states.values()) for states in by_name.values()]
 
 
@@ -166,13 +205,19 @@ def command_start(end: datetime, earlier: Iterable[datetime]) -> datetime:
     """Return the earliest time at which a command may have started, given that it deleted an object at `end`.
 
     A manifest may list its namespace after other objects, which are then deleted first. `earlier` has the times of the
-    deletions in the whole cluster, because kube-prometheus deletes its CRDs between its workloads and its namespace.
+    deletions that may belong to the command.
     """
     start = end
     for time in sorted(earlier, reverse=True):
         if start - SAME_COMMAND <= time < start:
             start = time
     return start - SAME_COMMAND
+
+
+def last_command_start(deletions: Iterable[DeletedObject]) -> datetime | None:
+    """Return the earliest time at which the command of the last deletion may have started; None without times."""
+    times = list(filter(None, (deleted.times.latest for deleted in significant_deletions(deletions))))
+    return command_start(max(times), times) if times else None
 
 
 def shared_times(states: Iterable[DeletedObject]) -> dict[ObjectId, datetime]:

@@ -17,6 +17,7 @@ from nornir_etcd.engine.changes import STOPPED_NOTE, reread_if_degraded
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.interruption import advice_after_restore
+from nornir_etcd.engine.isolation import users_code
 from nornir_etcd.engine.one_cluster import nornir_of
 from nornir_etcd.engine.options import FleetOptions, RunOptions
 from nornir_etcd.engine.outcome import with_harm
@@ -108,7 +109,8 @@ def _call_function(call: RunbookCall, session: RunbookSession) -> str:
     """Call the user's function. Return its error as one line, or an empty string if it has raised none."""
     steps = call.runbook.steps  # type: ignore[attr-defined]  # as `@runbook` has set it
     try:
-        steps(Run(session), **call.user_arguments)
+        with users_code(dry_run=session.run.dry_run):
+            steps(Run(session), **call.user_arguments)
     except RunbookEnded:
         return ""
     except (Exception, SystemExit) as error:  # A user's code may raise anything.

@@ -37,7 +37,7 @@ import atexit, gc, pickle, signal, sys, warnings
 import sibling
 from nornir_etcd.spelling import current_options
 
-def function(value: int): ...
+def function(value: int, option="--help"): ...
 
 print(__name__, __file__, __package__, __spec__, sys.argv, sys.path[0], sibling.__file__, function.__annotations__)
 print(signal.getsignal(signal.SIGINT), gc.get_threshold(), dict(current_options()))
@@ -135,7 +135,7 @@ def test_completion_offers_the_options_of_the_help(name: str) -> None:
     shown = run(PROGRAM, "run", name, "--help", cwd=RUNBOOKS).out
     assert shown.startswith(f"Usage: nornir-etcd run {name} ")
     offered = run(PROGRAM, "run", name, "--", cwd=RUNBOOKS, env={COMPLETION_VARIABLE: "1"}).out
-    options = re.findall(r"(?m)^  (?:-\w, )?(--[\w-]+)", shown.partition("\nOptions:")[2])
+    options = re.findall(r"(?m)(?:^  (?:-\w, )?| / )(--[\w-]+)", shown.partition("\nOptions:")[2])
     assert set(re.findall(r"(?m)^--[\w-]+", offered)) == set(options)
 
 

@@ -29,7 +29,7 @@ from nornir_etcd.apply.undelete.search.listing import (
 from nornir_etcd.apply.undelete.search.one_source import SourceSearch
 from nornir_etcd.apply.undelete.search.reader import ObjectReader
 from nornir_etcd.apply.undelete.search.source import ObjectSource
-from nornir_etcd.apply.undelete.search.timeline import Coverage, Opener
+from nornir_etcd.apply.undelete.search.timeline import Coverage, Opener, RevisionTimeline
 from nornir_etcd.exceptions import BackupError, StepFailed, argument
 from nornir_etcd.model.objects import ObjectId, StoredObject
 from nornir_etcd.plan.undelete.accident import (
@@ -39,8 +39,10 @@ from nornir_etcd.plan.undelete.accident import (
     accident_periods,
     needs_older_source,
     significant_deletions,
+    without_earlier_deletions,
 )
 from nornir_etcd.plan.undelete.differences import differences
+from nornir_etcd.plan.undelete.grants import without_doubtful_grants
 from nornir_etcd.plan.undelete.item import CLAIMS, VOLUMES
 from nornir_etcd.plan.undelete.request import ResolvedTarget, UndeleteRequest, resolve_target
 
@@ -84,6 +86,8 @@ def find_objects(
     finder = _Finder(cluster, reader, request)
     if request.source is None:
         finder.search(cluster)
+    elif request.at is None:
+        finder.consult_history()
     try:
         for open_source in () if finder.is_complete else openers():
             with open_source() as source:
@@ -112,6 +116,7 @@ class _Finder:
         self._deletions: dict[ResolvedTarget, list[DeletedObject]] = {selection: [] for selection in selections}
         self._pending = list(self._deletions)
         self._accidents: dict[ResolvedTarget, dict[ObjectId, DeletedObject]] = {}
+        self._in_history: dict[ResolvedTarget, dict[ObjectId, DeletedObject]] = {}
         self._needed: dict[ObjectId, DeletedObject] = {}
         self._replaced: list[tuple[DeletedObject, tuple[str, ...]]] = []
         self._missing = DeletionListing(reader.check)
@@ -120,6 +125,13 @@ class _Finder:
     def is_complete(self) -> bool:
         """Whether no further source is needed."""
         return not self._pending and not self._lacking_containers()
+
+    def consult_history(self) -> None:
+        """Read which deletions the history attributes to the accident, although the objects come from a backup."""
+        clock = RevisionClock(self._cluster, partial(self._reader.outline, self._cluster))
+        search = SourceSearch(RevisionTimeline(self._cluster, clock, self._cluster), self._reader, None)
+        for selection in self._pending:
+            self._in_history[selection] = accident_in(search.deletions(selection, ()), selection.name, None)
 
     def search(self, source: ObjectSource) -> None:
         """Search the next older source for the pending targets, the objects that they need, and nearby deletions."""
@@ -131,7 +143,10 @@ class _Finder:
             deletions += search.deletions(
                 selection, {state.created for state in target_states if not state.is_provisional}
             )
-            accident = self._accidents[selection] = accident_in(deletions, self._request.at)
+            accident = accident_in(deletions, selection.name, self._request.at)
+            accident = without_earlier_deletions(accident, self._in_history.get(selection, {}), selection.name)
+            has_time = self._request.at is not None
+            self._accidents[selection] = without_doubtful_grants(accident, selection, has_chosen_time=has_time)
             if edited := self._state_before_edit(search, selection):
                 self._accidents[selection] = {selection.name: edited}
             if edited or not needs_older_source(selection.name, accident, self._coverage.reach):

@@ -16,7 +16,7 @@ from nornir_etcd.apply.undelete.search.timeline import RevisionTimeline
 from nornir_etcd.etcd.encryption import ENCRYPTED
 from nornir_etcd.exceptions import StepFailed, argument
 from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, ObjectId
-from nornir_etcd.plan.undelete.accident import BEFORE_CONTAINER, ROLE_BINDING_RESOURCES, DeletedObject, command_start
+from nornir_etcd.plan.undelete.accident import BEFORE_CONTAINER, DeletedObject, command_start
 from nornir_etcd.plan.undelete.request import ResolvedTarget
 
 MAX_OBJECTS = 50_000
@@ -64,6 +64,7 @@ class SourceSearch:
         self._reader = reader
         self._at = at
         self._owned: dict[str, dict[str, list[Lifetime]]] = {}
+        self._taken_along: set[Lifetime] = set()
         if at and not timeline.clock.time_of(self._source.revision):
             problem = f"{self._source.name} has no Lease of the control plane, so its times are unknown"
             raise StepFailed(problem, remedy=f"choose a backup with {argument('source')}, without {argument('at')}")
@@ -119,8 +120,9 @@ class SourceSearch:
     def _deleted_by_same_command(self, container: _RestorePoint, earlier: list[_RestorePoint]) -> list[_RestorePoint]:
         """Return the objects of a namespace or CRD that the same command seems to have deleted just before it.
 
-        Without them, a restored StatefulSet could create an empty claim. A RoleBinding may have been revoked on
-        purpose, so it only counts if other objects were deleted both before and after it.
+        Without them, a restored StatefulSet could create an empty claim. Cluster-scoped objects count as steps of the
+        command, because kube-prometheus deletes its CRDs between its workloads and its namespace. Those of other
+        namespaces do not: in a busy cluster, they would make one command of the whole history.
         """
         time_of = self._timeline.clock.time_of
         end = time_of(container.intact)
@@ -132,12 +134,14 @@ class SourceSearch:
         ):
             return []
         within = (state for state in earlier if container.lifetime.created <= state.intact < container.intact)
-        start = command_start(end, filter(None, (other.times.deleted_at for other in missing_objects(self._timeline))))
-        states = [state for state in within if (time := time_of(state.intact)) and time >= start]
-        grants = [state for state in states if state.lifetime.name.resource in ROLE_BINDING_RESOURCES]
-        non_grants = [state for state in states if state.lifetime.name.resource not in ROLE_BINDING_RESOURCES]
-        revisions = sorted(state.intact for state in non_grants if not state.is_routine)
-        return non_grants + [grant for grant in grants if revisions and revisions[0] < grant.intact < revisions[-1]]
+        name = container.lifetime.name
+        steps = (
+            other.times.deleted_at
+            for other in missing_objects(self._timeline)
+            if name in other.name.prerequisites or not other.name.namespace
+        )
+        start = command_start(end, filter(None, steps))
+        return [state for state in within if (time := time_of(state.intact)) and time >= start]
 
     def _deleted_lifetimes(self, lifetimes: list[Lifetime]) -> list[Lifetime]:
         """Return the lifetimes that have ended, or whose object only waits for its finalizers."""
@@ -190,6 +194,8 @@ class SourceSearch:
         if not scope.resource:
             owned = self._states_at_parent_revision(parent, self._dependents(parent))
             children += [child for child in owned if self._has_lost_owner(child, parent.outline.uid)]
+        if parent.intact < self._source.revision or parent.outline.has_deletion_begun:
+            self._taken_along.update(child.lifetime for child in children if child.intact == parent.intact)
         if parent.outline.has_deletion_begun:
             return children
         return [child for child in children if not child.outline.is_terminating]
@@ -262,6 +268,7 @@ class SourceSearch:
                 is_stale=self._source is not self._cluster and state.revision == self._source.revision,
                 is_terminating=state.outline.has_deletion_begun,
                 is_late=self._is_late,
+                is_taken_along=state.lifetime in self._taken_along,
             )
             for state, stored in zip(states, objects, strict=True)
         ]

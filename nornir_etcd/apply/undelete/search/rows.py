@@ -8,15 +8,10 @@ from nornir_etcd.apply.undelete.search.all_sources import MAX_NEARBY_DELETIONS, 
 from nornir_etcd.apply.undelete.search.listing import ListedDeletion
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.objects import ObjectId, StoredObject, metadata, owner_references
-from nornir_etcd.plan.undelete.accident import (
-    BEFORE_CONTAINER,
-    LONG_BEFORE,
-    ROLE_BINDING_RESOURCES,
-    DeletedObject,
-    shared_times,
-)
+from nornir_etcd.plan.undelete.accident import BEFORE_CONTAINER, BEFORE_OTHERS, DeletedObject, shared_times
 from nornir_etcd.plan.undelete.choice import file_remedy
 from nornir_etcd.plan.undelete.commands import undelete_command
+from nornir_etcd.plan.undelete.grants import MAY_BE_REVOKED, grants_access
 from nornir_etcd.plan.undelete.item import FOLDER, UndeleteItem
 from nornir_etcd.plan.undelete.volumes import volume_of
 from nornir_etcd.report.data.objects import FormerState, ObjectReport
@@ -24,8 +19,7 @@ from nornir_etcd.report.figures import plural
 from nornir_etcd.util.times import format_exact_time
 
 _MAX_NAMES_IN_COMMAND = 20
-_MAX_NAMES_IN_NOTE = 10
-_DELETED_EARLIER = (BEFORE_CONTAINER, LONG_BEFORE)
+_DELETED_EARLIER = (BEFORE_CONTAINER, BEFORE_OTHERS, MAY_BE_REVOKED)
 
 
 def listed_row(missing: ListedDeletion, reason: str = "", remedy: str = "") -> ObjectReport:
@@ -63,24 +57,24 @@ def object_rows(items: Iterable[UndeleteItem], findings: SearchResult) -> list[O
 
 
 def search_notes(items: Iterable[UndeleteItem], findings: SearchResult) -> list[str]:
-    """Return the search's notes on its sources, and up to three warnings to read before confirming.
-
-    The first says that planned objects come from a backup from before their deletion, so later changes are lost. The
-    second names the role bindings among them, which may grant access that was revoked since. The third says that only
-    `MAX_NEARBY_DELETIONS` of the other deletions of that time are listed.
-    """
+    """Return the search's notes on its sources, and warnings about what these cannot show, to read before confirming."""
     notes = list(findings.notes)
-    planned = (findings.objects.get(item.id) for item in items if item.state == "planned")
-    if stale := [deleted.stored for deleted in planned if deleted and deleted.is_stale]:
+    planned = list(filter(None, (findings.objects.get(item.id) for item in items if item.state == "planned")))
+    exclude = f"skip such objects with {argument('exclude')}"
+    if stale := [deleted.stored for deleted in planned if deleted.is_stale]:
         sources = " and ".join(sorted({stored.source for stored in stale}))
         notes.append(
             f"for {plural(len(stale), 'object')}, the source is {sources}, from before the deletion: what was created "
-            "or changed since is lost, and what was revoked or deleted on purpose since returns too; skip such "
-            f"objects with {argument('exclude')}"
+            f"or changed since is lost, and what was deleted on purpose since returns too, unless it grants access; "
+            f"{exclude}"
         )
-    if grants := [str(stored.id) for stored in stale if stored.id.resource in ROLE_BINDING_RESOURCES]:
-        more = f" and {len(grants) - _MAX_NAMES_IN_NOTE} more" if len(grants) > _MAX_NAMES_IN_NOTE else ""
-        notes.append(f"check that this access is still wanted: {', '.join(grants[:_MAX_NAMES_IN_NOTE])}{more}")
+    if any(not (deleted.times.latest or deleted.is_taken_along or deleted.stored.is_named) for deleted in planned):
+        notes.append(f"the times of the deletions are unknown, so earlier ones may be among them; {exclude}")
+    if withheld := sum(deleted.stored.skipped == MAY_BE_REVOKED for deleted in findings.objects.values()):
+        notes.append(
+            f"left out {plural(withheld, 'object')} granting access, because no source rules out that it was revoked "
+            "before the accident; name those that you want back"
+        )
     if len(_nearby_roots(findings)) > MAX_NEARBY_DELETIONS:
         notes.append(
             f"only {MAX_NEARBY_DELETIONS} other deletions of that time are named; `nornir-etcd undelete` lists more"
@@ -138,10 +132,12 @@ def _earlier_remedies(deletions: Sequence[DeletedObject]) -> dict[ObjectId, str]
     """Return, by object, the command that restores it although it seems to have been deleted before the accident.
 
     If their names do not fit one command, a time selects them. Several commands would create them in the wrong order.
+    Objects that grant access are always named, because a time does not bring them back.
     """
     remedies = _remedies(_top_owners([deleted.stored for deleted in deletions]))
-    if len(deletions) > _MAX_NAMES_IN_COMMAND:
-        for name, time in shared_times(deletions).items():
+    others = [deleted for deleted in deletions if not grants_access(deleted.stored.id)]
+    if len(others) > _MAX_NAMES_IN_COMMAND:
+        for name, time in shared_times(others).items():
             if name.prerequisites:
                 remedies[name] = _accident_remedy(
                     undelete_command(name.prerequisites[-1:], "--at", format_exact_time(time))
