@@ -99,6 +99,7 @@ def _manifests() -> list[Row]:
         (POD.roles_manifest, mode, "The manifest of the Ansible role, which `deploy` has replaced.", BY_YOU),
         (POD.apiserver_manifest, None, "Edited: the API server's etcd endpoints and certificate files.", "never"),
         (f"{POD.staging}/{apiserver}{STAGED_PREFIX}TIME", mode, "The API server's manifest before each edit.", BY_YOU),
+        (POD.apiserver_mark, mode, "Shows that its endpoints have yet to follow new members.", "when that is done"),
         (POD.apiserver_stopped, None, "The API server's manifest, during `restore` or `recover`.", "when that ends"),
         (f"{POD.apiserver_stopped}-TIME", None, "That manifest, if another one has taken its place.", BY_YOU),
     ]
@@ -222,7 +223,7 @@ def _other() -> list[tuple[str, str, str]]:
         ),
         (
             "the ConfigMap `kubeadm-config`",
-            "Edited with `--update-kubeadm-config`: image tag, endpoints or address of the metrics.",
+            "Edited: etcd's image tag, endpoints or address of the metrics. Only `--update-kubeadm-config` adds them.",
             "never",
         ),
         (

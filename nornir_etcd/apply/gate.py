@@ -4,32 +4,35 @@ import time
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from nornir_etcd.apply.apiserver.turns import await_other_apiservers
+from nornir.core import Nornir
+
+from nornir_etcd.apply.apiserver.turns import POLL_SECONDS, await_other_apiservers
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import ApplyContext, run_host_steps
 from nornir_etcd.apply.trial_start.run import FRESH_SECONDS, try_starts
-from nornir_etcd.exceptions import argument
 from nornir_etcd.model.member_state import known_status
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state, quorum_member_list
 from nornir_etcd.observe.apiserver import observe_readiness
+from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.gate import observe_for_gate
 from nornir_etcd.observe.snapshots import with_snapshot_hashes
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.reliance import api_availability_doubt, apiservers_failing_without
+from nornir_etcd.plan.apiserver.availability import Availability
+from nornir_etcd.plan.apiserver.reliance import apiservers_failing_without
 from nornir_etcd.plan.corruption import corrupt_alarms, needs_snapshots
 from nornir_etcd.plan.data.maintenance import step_refusal
 from nornir_etcd.plan.deployment.diffs import definition_diffs
 from nornir_etcd.plan.deployment.images import image_difference, image_remedy
-from nornir_etcd.plan.deployment.restart_method import restart_method
 from nornir_etcd.plan.deployment.rolling_restart import move_leader_first, restart_refusals
 from nornir_etcd.plan.desired import DesiredState
+from nornir_etcd.plan.gate import apiservers
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.gate.start import starts_to_try
 from nornir_etcd.plan.gate.steps import ask_gate, wave_questions, wave_refusal
 from nornir_etcd.plan.start.verdict import TrialResult
-from nornir_etcd.plan.step import Step
+from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.unknown import Maybe
 
 RESTART_ACTIONS = (Action.REPLACE_MANIFEST, Action.UPGRADE_MEMBER)
@@ -48,6 +51,10 @@ def pass_gate(
 
     If the member to stop has become the leader since planning, this also transfers the leadership.
     """
+    if wave[0].action in apiservers.APISERVER_RESTARTS:
+        restart = Plan((tuple(wave),))
+        state = cluster_state(context.cluster, observation)
+        return lock_or_image_refusal(context, wave, applied) or apiservers.api_refusal(restart, context.desired, state)
     if not any(step.action.disturbance or step.action in MAINTENANCE_ACTIONS for step in wave):
         return None
     state = cluster_state(context.cluster, observation)
@@ -88,7 +95,7 @@ def needs_new_observation(wave: Sequence[Step], observation: ClusterObservation)
 
     Without a quorum, a plan only starts members that do not serve clients.
     """
-    if any(step.disruptive or step.action in MAINTENANCE_ACTIONS for step in wave):
+    if any(step.disruptive or step.action in (*MAINTENANCE_ACTIONS, *apiservers.APISERVER_RESTARTS) for step in wave):
         return True
     return any(step.action.disturbance for step in wave) and quorum_member_list(observation) is not None
 
@@ -117,48 +124,37 @@ def _with_hashes_of(compared: ClusterObservation, latest: ClusterObservation) ->
 def _observe_before_step(context: ApplyContext, step: Step, earlier: ClusterObservation) -> ClusterObservation:
     """Observe the cluster before a step. If the step interrupts an API server, first wait for the other API servers.
 
-    An API server that does not come back in time does not block the change of etcd.
+    An API server that does not come back in time only blocks the step if no other one is ready.
     """
     # It may take the members' hashes to tell whose data a CORRUPT alarm is about.
     deep = step.action in MAINTENANCE_ACTIONS or bool(corrupt_alarms(earlier.endpoints.values()))
     observation, state = observe_again(context, deep=deep)
-    if step.action in RESTART_ACTIONS:
-        stops_apiserver = restart_method(state.member(step.host), state) == "end-apiserver"
-    else:
-        is_away = step.action.disturbance in {"pause", "offline"}
-        stops_apiserver = is_away and step.host in apiservers_failing_without(state, {step.host})
-    if not stops_apiserver:
+    if not apiservers.stops_an_apiserver([step], state):
         return observation
-    latest, _ = await_other_apiservers(context.nr, context.cluster, step.host, observation)
+    is_restarted = step.action in apiservers.APISERVER_RESTARTS
+    host = step.host if is_restarted else min(apiservers_failing_without(state, {step.host}))
+    latest, awaited = await_other_apiservers(context.nr, context.cluster, host, observation)
+    if not awaited:
+        latest = await_api(context.nr, context.desired, Plan(((step,),)), latest)
     if latest.taken_at == observation.taken_at:
         return latest
     return observe_readiness(context.nr, observe_again(context, deep=deep)[0])
 
 
-def check_other_apiservers(context: ApplyContext, step: Step) -> Refusal | None:
-    """Wait for the other hosts' API servers before a step changes the endpoints of its host's API server.
+def await_api(nr: Nornir, desired: DesiredState, planned: Plan, observation: ClusterObservation) -> ClusterObservation:
+    """Wait until enough API servers are ready for a plan: one may still be starting after its member's restart.
 
-    Return a refusal if that API server must not restart now, and otherwise None.
+    The observation must include the API servers' readiness. Return the latest one, even if the time has run out.
     """
-    if step.action is not Action.REPLACE_ETCD_SERVERS:
-        return None
-    observation, away = await_other_apiservers(context.nr, context.cluster, step.host, observe_again(context)[0])
-    if away:
-        return Refusal(
-            "apiserver.last",
-            step.host,
-            f"the API server was not changed: no API server is ready on {', '.join(away)}",
-            remedy=f"read the API server's log there, and {RERUN_REMEDY}",
-        )
-    doubt = "" if context.desired.accept_downtime else api_availability_doubt(observation, step.host)
-    if doubt:
-        return Refusal(
-            "apiserver.last",
-            step.host,
-            f"the API server was not changed: {doubt}",
-            remedy=f"pass {argument('accept_downtime', '=True')} to accept that",
-        )
-    return None
+    cluster = desired.cluster
+    deadline = time.monotonic() + cluster.members[0].settings.etcd_health_timeout
+    while apiservers.api_refusal(planned, desired, state := cluster_state(cluster, observation)):
+        availability = Availability.of(state)
+        if availability.lists.keys() <= observation.possible_apiservers or time.monotonic() >= deadline:
+            break
+        time.sleep(POLL_SECONDS)
+        observation = observe_readiness(nr, observe(nr, cluster))
+    return observation
 
 
 def lock_or_image_refusal(context: ApplyContext, wave: Sequence[Step], applied: Applied) -> Refusal | None:

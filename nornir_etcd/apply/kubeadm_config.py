@@ -7,6 +7,8 @@ from typing import Any
 from nornir.core import Nornir
 from nornir.core.task import Result, Task
 
+from nornir_etcd.apply.apiserver.turns import POLL_SECONDS
+from nornir_etcd.apply.task_host import poll_until_ok
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.definition import definition_diff
@@ -79,6 +81,8 @@ def update_kubeadm_metrics(task: Task, cluster: Cluster) -> Result:
 
 
 def _edit_config_map(task: Task, cluster: Cluster, edit: Callable[[str], str]) -> Result:
+    if not task.is_dry_run():
+        _await_api(task, cluster)
     config_map = _read_config_map(task, cluster)
     before = config_map["data"][KEY]
     try:
@@ -90,6 +94,16 @@ def _edit_config_map(task: Task, cluster: Cluster, edit: Callable[[str], str]) -
         config_map["data"][KEY] = after
         _kubectl(task, cluster, "replace", "--filename=-", payload=json.dumps(config_map).encode())
     return Result(task.host, changed=bool(diff), diff=diff)
+
+
+def _await_api(task: Task, cluster: Cluster) -> None:
+    """Wait while the API server refuses connections: it may have stopped with the last member that restarted."""
+
+    def problem() -> str:
+        answer = read_or_unknown(lambda: _kubectl(task, cluster, "get"))
+        return answer.reason if isinstance(answer, Unknown) and "refused" in answer.reason else ""
+
+    poll_until_ok(problem, cluster.member(task.host.name).settings.etcd_health_timeout, POLL_SECONDS)
 
 
 def _read_config_map(task: Task, cluster: Cluster) -> dict[str, Any]:

@@ -31,7 +31,6 @@ from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.gate import (
     RERUN_REMEDY,
     Trials,
-    check_other_apiservers,
     lock_or_image_refusal,
     needs_new_observation,
     observe_again,
@@ -167,7 +166,7 @@ def _run_wave(
     context: ApplyContext, wave: Sequence[Step], observation: ClusterObservation, applied: Applied
 ) -> ClusterObservation:
     """Run the safety checks, carry out the wave, and roll it back if it fails. Return the latest observation."""
-    if refusal := check_other_apiservers(context, wave[0]) or lock_or_image_refusal(context, wave, applied):
+    if refusal := lock_or_image_refusal(context, wave, applied):
         _record_not_started(context, wave, applied, StepStatus.FAILED, refusal)
         return observation
     trials: Trials = {}

@@ -119,7 +119,9 @@ def _option_spellings(parameter: Parameter) -> list[str]:
 def _is_on_by_default(parameter: Parameter) -> bool:
     """Whether an argument is a flag that needs a second option, `--no-...`, to turn it off."""
     option = option_of(parameter.annotation)
-    return option is not None and bool(option.text) and not option.kind and parameter.default is True
+    if option is None or not option.text or option.kind:
+        return False
+    return parameter.default is True or get_args(parameter.annotation)[0] == bool | None  # None: on if it is needed
 
 
 def _negated(option: str) -> str:

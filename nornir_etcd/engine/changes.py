@@ -38,6 +38,7 @@ from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.instructions import refusal_with_instructions
 from nornir_etcd.engine.lineage import record_start, with_empty_start_consent
 from nornir_etcd.engine.preflight import Preflight, run_preflight
+from nornir_etcd.engine.readiness import plan_with_readiness
 from nornir_etcd.engine.reading import read_again, read_cluster
 from nornir_etcd.engine.situation import ClusterProgress, Situation
 from nornir_etcd.exceptions import LocksRefused, NornirEtcdError
@@ -50,7 +51,7 @@ from nornir_etcd.plan.access import tls_refusal
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.incidents import find_incidents
 from nornir_etcd.plan.outcome import harm, is_repeated, no_progress_reason
-from nornir_etcd.plan.planner import Planner, plan
+from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.rollback import manual_rollback_advice
 from nornir_etcd.report.model import Finding, StepStatus
@@ -103,8 +104,11 @@ class ChangeRunner:
         # A hold of `safe-to-stop` refuses a dry run too.
         if planned.steps and command.locks and (refusal := refusal_for_hold(situation, command.locks)):
             planned = Plan(refusals=(refusal,))
+        inputs = situation.desired.inputs
         for ask in command.asks:
             situation = ask(planned, situation)
+        if planned.refusals and situation.desired.inputs != inputs:  # An answer may have removed the cause.
+            planned, findings = self.make_plan(situation)
         return ClusterProgress(situation, planned if run.dry_run else self._confirm(run, planned), findings)
 
     def carry_out(self, prepared: ClusterProgress) -> Generator[Turn, None, ClusterProgress]:
@@ -124,14 +128,14 @@ class ChangeRunner:
     def _conclude(self, progress: ClusterProgress) -> ClusterProgress:
         return self.command.concludes(progress) if self.command.concludes else progress
 
-    def make_plan(self, situation: Situation) -> tuple[Plan, list[Finding]]:
+    def make_plan(self, situation: Situation, *, has_begun: bool = False) -> tuple[Plan, list[Finding]]:
         """Plan for an observed cluster and run the preflight checks. Return the plan and their findings."""
         desired = situation.desired
         observation = situation.observation
         if situation.blocked:
             planned = Plan(refusals=situation.blocked)
         else:
-            planned = plan(self.planner, desired, observation, situation.content)
+            planned = plan_with_readiness(self.planner, situation, has_begun=has_begun)
         pods = {member.name for member in situation.cluster.members if not member.deploy_mode.uses_host_binaries}
         if pulling := pods & {step.host for step in planned.steps if step.action is Action.PULL_IMAGE}:
             observation = observe_registry(situation.nr, situation.cluster, observation, pulling)
@@ -255,11 +259,11 @@ class ChangeRunner:
         self, situation: Situation, history: list[tuple[Plan, StoreContent]]
     ) -> tuple[Situation, Plan, list[Finding]]:
         """Plan the next round. Refuse a plan that repeats an earlier round, unless a second reading changes it."""
-        planned, findings = self.make_plan(situation)
+        planned, findings = self.make_plan(situation, has_begun=bool(history))
         if is_repeated(planned, situation.content, history):
             time.sleep(SETTLE_SECONDS)
             situation = read_again(self.command, situation, deep=situation.deep)
-            planned, findings = self.make_plan(situation)
+            planned, findings = self.make_plan(situation, has_begun=True)
         if is_repeated(planned, situation.content, history):
             planned = Plan(refusals=(no_progress_reason(planned, situation.cluster.name),), notes=planned.notes)
         return situation, planned, findings

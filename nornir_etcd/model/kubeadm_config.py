@@ -1,7 +1,7 @@
 """Edits etcd's image tag, endpoints and metrics address in kubeadm's configuration, which is YAML in a ConfigMap."""
 
 from collections.abc import Iterable, Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import yaml
 
@@ -26,6 +26,7 @@ class _Argument(NamedTuple):
 
 _SERVERS = _Argument(("apiServer",), "etcd-servers")
 _METRICS = _Argument(("etcd", "local"), FLAG)
+_EXTERNAL = ("etcd", "external", "endpoints")
 
 
 def with_image_tag(text: str, image: str) -> str:
@@ -56,22 +57,55 @@ def with_image_tag(text: str, image: str) -> str:
     return _apply_checked_edits(text, [_set_entry(text, local, "imageTag", tag)], expected)
 
 
+def image_tag(text: str) -> str:
+    """Return `etcd.local.imageTag`; empty if there is none or the text is invalid."""
+    tag = _value_at(text, "etcd", "local", "imageTag")
+    return tag if isinstance(tag, str) else ""
+
+
+def has_metrics_address(text: str) -> bool:
+    """Whether the configuration has its own address for etcd's metrics."""
+    return bool(_argument_values(text, _METRICS))
+
+
 def etcd_servers(text: str) -> list[str]:
-    """Return the etcd endpoints in kubeadm's `apiServer.extraArgs`; empty if there are none or the text is invalid."""
-    return [server for value in _argument_values(text, _SERVERS) for server in value.split(",") if server]
+    """Return the endpoints that kubeadm gives API servers; empty if it chooses them itself, or the text is invalid.
+
+    Those in `apiServer.extraArgs` take precedence over those of an external etcd.
+    """
+    servers = [server for value in _argument_values(text, _SERVERS) for server in value.split(",") if server]
+    return servers or _external_servers(text)
+
+
+def _external_servers(text: str) -> list[str]:
+    servers = _value_at(text, *_EXTERNAL)
+    return servers if isinstance(servers, list) and all(isinstance(server, str) for server in servers) else []
 
 
 def with_etcd_servers(text: str, servers: Sequence[str]) -> str:
-    """Return the configuration with these endpoints in `apiServer.extraArgs`. Every other byte stays the same.
+    """Return the configuration with these endpoints for the API servers. Every other byte stays the same.
+
+    They go into `apiServer.extraArgs`, unless only `etcd.external.endpoints` has a list.
 
     Raises:
-        ValueError: etcd is not local to kubeadm, or the YAML syntax cannot be edited; in one line.
+        ValueError: an external etcd has no endpoints, or the YAML syntax cannot be edited; in one line.
     """
-    if yaml_text.mapping_entry(yaml_text.compose(text), "etcd", "external"):
-        raise ValueError(f"{KEY} has etcd.external, so kubeadm takes the endpoints from there")
+    document = yaml_text.compose(text)
     if sorted(etcd_servers(text)) == sorted(servers):
         return text
-    return _with_argument(text, _SERVERS, ",".join(servers))
+    if _argument_values(text, _SERVERS) or not yaml_text.mapping_entry(document, "etcd", "external"):
+        return _with_argument(text, _SERVERS, ",".join(servers))
+    entry = yaml_text.mapping_entry(document, *_EXTERNAL)
+    if entry is None or not isinstance(entry[1], yaml.SequenceNode) or not _external_servers(text):
+        raise ValueError(f"{KEY} has etcd.external without a list of endpoints")
+    node = entry[1]
+    expected = yaml_text.untyped_content(document)
+    expected["etcd"]["external"]["endpoints"] = list(servers)
+    edits = [yaml_text.replace_value(text, item, url) for item, url in zip(node.value, servers, strict=False)]
+    edits += [yaml_text.remove_later_item(text, node, index) for index in range(len(servers), len(node.value))]
+    if added := servers[len(node.value) :]:
+        edits.append(yaml_text.append_items(text, node, added))
+    return _apply_checked_edits(text, edits, expected)
 
 
 def shared_metrics_address(members: Iterable[Settings]) -> str:
@@ -103,13 +137,21 @@ def with_metrics_address(text: str, address: str) -> str:
     return text if urls == present else _with_argument(text, _METRICS, urls)
 
 
+def _value_at(text: str, *keys: str) -> Any:
+    """Return the value under these nested keys; None if it is missing or the text is invalid."""
+    try:
+        value = yaml_text.untyped_content(yaml_text.compose(text))
+        for key in keys:
+            value = value[key]
+    except yaml_text.YAML_ERRORS:
+        return None
+    return value
+
+
 def _argument_values(text: str, argument: _Argument) -> list[str]:
     """Return all values of a flag in `extraArgs`; empty if the flag is missing or the text is invalid."""
+    arguments = _value_at(text, *argument.section, "extraArgs")
     try:
-        section = yaml_text.untyped_content(yaml_text.compose(text))
-        for key in argument.section:
-            section = section[key]
-        arguments = section["extraArgs"]
         if isinstance(arguments, list):  # A list may repeat a flag.
             values = [entry.get("value") for entry in arguments if entry["name"] == argument.name]
         else:

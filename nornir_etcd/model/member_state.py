@@ -300,6 +300,11 @@ class MemberState(Member):
         )
 
     @property
+    def is_marked(self) -> bool:
+        """Whether the endpoints of the host's API server have yet to follow a change of members."""
+        return self.host.has(self.paths.apiserver_mark)
+
+    @property
     def is_surely_down(self) -> bool:
         """Whether it is certain that the member serves nobody: its host shows that nothing listens on etcd's ports.
 

@@ -316,7 +316,9 @@ class ClusterObservation:
     disks: dict[str, Maybe[Disk]] = field(default_factory=dict)
     # Whether a client has written to the data of an unfinished restore or recovery, by host name.
     new_writes: dict[str, Maybe[bool]] = field(default_factory=dict)
-    # The hosts whose API server is ready; only asked before an API server is stopped.
+    # Whether the API servers were asked for their readiness, which is only done before one of them is stopped.
+    has_readiness: bool = False
+    # The hosts whose API server is ready.
     ready_apiservers: frozenset[str] = frozenset()
     # Why it is not known whether a running API server is ready, by host name.
     unclear_apiservers: dict[str, str] = field(default_factory=dict)

@@ -180,6 +180,11 @@ class Layout(NamedTuple):
         return f"{self.kube_base_dir}/kube-apiserver.yaml.stopped"
 
     @property
+    def apiserver_mark(self) -> str:
+        """The empty file which shows that the API server's endpoints have yet to follow a change of members."""
+        return f"{self.kube_base_dir}/kube-apiserver.yaml.outdated"
+
+    @property
     def roles_manifest(self) -> str:
         """The path that keeps the Ansible role's manifest after nornir-etcd has replaced it."""
         return f"{self.staging}/etcd.yaml.role"
@@ -218,7 +223,7 @@ class Layout(NamedTuple):
         """All paths whose state an observation reads."""
         apiserver = (self.apiserver_manifest, self.apiserver_certificate, self.apiserver_key)
         kept = (self.former, self.other.former, self.moving, self.other.moving, self.stopped, self.other.stopped)
-        replaced = (*kept, self.apiserver_stopped, self.defragmenting)
+        replaced = (*kept, self.apiserver_stopped, self.apiserver_mark, self.defragmenting)
         etcd = (*self.links, *self.modes, f"{self.etcd}/..data")
         if self.foreign:
             etcd = (self.etcd, *self._etcd_certificates, *self.ca_keys.values(), *self.pairs, *self.pairs.values())

@@ -70,5 +70,5 @@ def two_clusters_fault(
 
 def rejoin_instructions(members: Sequence[MemberState]) -> str:
     """Return the operator's steps to stop the wrong cluster on these hosts, set its data aside, and rejoin them."""
-    join = "run `nornir-etcd members apply --accept-no-margin --yes`"
+    join = "run `nornir-etcd members apply --yes`"
     return numbered_steps([*map(stop_instruction, members), *map(set_data_aside_instruction, members), join])

@@ -134,6 +134,11 @@ class ClusterState:
         return (*self.members, *self.leaving)
 
     @property
+    def apiserver_hosts(self) -> tuple[MemberState, ...]:
+        """The hosts whose API server counts as this cluster's. A host that has left may belong to another by now."""
+        return (*self.members, *(host for host in self.leaving if host.entry is not None or host.is_marked))
+
+    @property
     def serving_hosts(self) -> list[MemberState]:
         """The healthy members. While all hosts are being replaced and no new one serves, the healthy leaving hosts."""
         return self.on(self.healthy) or [host for host in self.leaving if is_healthy(host.endpoint)]

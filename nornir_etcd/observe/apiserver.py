@@ -48,6 +48,7 @@ def observe_readiness(nr: Nornir, observation: ClusterObservation) -> ClusterObs
     answers = run_on_hosts(nr, ask, lambda _, error: (None, f"{READINESS_UNKNOWN}: {error.reason}"), running)
     return replace(
         observation,
+        has_readiness=True,
         ready_apiservers=frozenset(name for name, (ready, _) in answers.items() if ready),
         unclear_apiservers={name: answer for name, (ready, answer) in answers.items() if ready is None},
     )

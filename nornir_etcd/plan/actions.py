@@ -94,6 +94,8 @@ class Action(str, Enum):
     PLACE_APISERVER_FILES = "place-apiserver-files", "files", "none"
     REPLACE_APISERVER = "replace-apiserver", "files", "none"
     REPLACE_ETCD_SERVERS = "replace-etcd-servers", "files", "none"
+    MARK_APISERVER = "mark-apiserver", "files", "none"
+    UNMARK_APISERVER = "unmark-apiserver", "files", "none"
     UPDATE_KUBEADM_SERVERS = "update-kubeadm-servers", "etcd", "none"
     START_MEMBER = "start-member", "manifest", "restart"
     REPLACE_MANIFEST = "replace-manifest", "manifest", "restart"

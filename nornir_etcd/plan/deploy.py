@@ -19,6 +19,7 @@ from nornir_etcd.plan.deployment import (
 )
 from nornir_etcd.plan.deployment.diffs import definition_diffs
 from nornir_etcd.plan.desired import DesiredState
+from nornir_etcd.plan.gate.apiservers import api_refusal
 from nornir_etcd.plan.members import data_directory
 from nornir_etcd.plan.members.planner import hosts_to_join, plan_members
 from nornir_etcd.plan.step import Plan, ordered_waves
@@ -39,6 +40,8 @@ def plan_deploy(desired: DesiredState, state: ClusterState, store: StoreContent)
         if not new or planned.refusals:
             return planned
         if planned.steps:
+            if refusal := api_refusal(plan_members(desired, state, store), desired, state):
+                return Plan(refusals=(refusal,))
             later = f"{', '.join(sorted(new))} will join after that"
             return planned._replace(again=True, notes=(*planned.notes, later))
     return plan_members(desired, state, store)

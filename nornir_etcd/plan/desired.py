@@ -42,7 +42,7 @@ class DesiredState(NamedTuple):
         definitions: the expected manifest or unit of each member, by host.
         scope: the hosts that may change. A plan always considers the whole cluster.
         now: the controller's time.
-        accept_downtime: whether a cluster without a spare member may stop for a moment.
+        accept_downtime: whether a cluster without a spare member, or the last API server, may stop for a moment.
         names_version: whether the operator has passed etcd_version for this run, which allows a downgrade.
         uneditable: the reason, by host, why a definition cannot be edited. `definitions` then has the host's current
             definition.

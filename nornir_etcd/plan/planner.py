@@ -14,6 +14,7 @@ from nornir_etcd.plan.data.offline import plan_interrupted_defragmentation
 from nornir_etcd.plan.deployment.edits import join_refusals
 from nornir_etcd.plan.deployment.restart_method import put_back_steps
 from nornir_etcd.plan.desired import DesiredState
+from nornir_etcd.plan.gate.apiservers import api_refusal
 from nornir_etcd.plan.gate.steps import gate_plan
 from nornir_etcd.plan.guards import UNCLEAR_CLUSTER, other_data
 from nornir_etcd.plan.members.data_directory import ownership_refusals
@@ -73,6 +74,8 @@ def plan(planner: Planner, desired: DesiredState, observation: ClusterObservatio
         return Plan(refusals=(*unreadable, *_suggest_readable_hosts(planner, desired, state, store)))
     planned = _explain_lost_quorum(planner.decides(desired, state, store), planner, unfinished)
     planned = gate_plan(planned, state, desired.definitions, accept_downtime=desired.accept_downtime)
+    if refusal := api_refusal(planned, desired, state):
+        return Plan(refusals=(refusal,), notes=planned.notes)
     planned = _refuse_if_unable_to_start(planned, desired, state)
     for complete in planner.completes:
         if not planned.refusals:

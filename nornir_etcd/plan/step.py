@@ -24,6 +24,7 @@ class Step:
     peer_url: str = ""  # for a membership change: the new peer URL
     revision: int = 0  # for maintenance: the revision up to which the cluster is compacted
     diverts: bool = False  # for a defragmentation: whether clients are sent to the other members meanwhile
+    members: tuple[str, ...] = ()  # for new endpoints: the hosts whose members may be added; empty for all
     creates_definition: bool = False  # for a start or restart: whether the host has no definition to roll back to
 
     @property

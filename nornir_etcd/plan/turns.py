@@ -7,6 +7,7 @@ from nornir_etcd.exceptions import argument
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.gate import apiservers
 from nornir_etcd.plan.gate.dangers import objections
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.gate.voters import needs_downtime
@@ -33,14 +34,14 @@ def machine_refusal(
     question: Question, *, accept_downtime: bool, accept_unknown: bool, has_begun: bool = False
 ) -> Refusal | None:
     """Return why the turn of a host must not begin or go on; None if it may. Any task may stop the whole machine."""
+    confirm = f"pass {argument('accept_downtime', '=True')} to confirm"
     if not accept_downtime and (downtime := _downtime_reason(question)):
-        confirm = f"pass {argument('accept_downtime', '=True')} to confirm"
         return Refusal("quorum.lost", question.host, f"not changed: {downtime}, so etcd would stop", remedy=confirm)
     neighbours = tuple(replace(other, accept_downtime=accept_downtime) for other in question.neighbours)
     for objection in objections(replace(question, accept_downtime=accept_downtime, neighbours=neighbours)):
         refusal = objection.within("not stopped" if has_begun else "not changed").refusal(objection.code, question.host)
         if objection.certainty != "unseen":
-            return refusal
+            return replace(refusal, remedy=confirm) if objection.code == apiservers.CODE else refusal
         if not accept_unknown:
             return replace(refusal, remedy=f"{refusal.remedy}, or pass {argument('accept_unknown', '=True')}")
     return None

@@ -179,7 +179,10 @@ def _rotation(state: ClusterState, phase: str) -> Unfinished | None:
 
 
 def _apiservers(state: ClusterState) -> Unfinished | None:
-    """Find API servers that lack members, while others have all of them."""
+    """Find API servers that have yet to follow a change of members, or lack members while others have all of them."""
+    if marked := [host for host in state.hosts if host.is_marked]:
+        problem = f"a change of members is unfinished: the API servers on {_listed(marked)} have yet to follow it"
+        return Unfinished("apiservers", problem, finish_with("members apply"), hosts=_names(marked))
     if len(state.members) == 1 or len(state.healthy) < len(state.members):
         return None
     used = {name: set(endpoints.hosts_by_url.values()) for name, endpoints in endpoints_by_host(state).items()}

@@ -87,7 +87,7 @@ EventListener = Annotated[
         python="Called with each event: an `EventFile` of nornir_etcd.report.events, or your own function.",
     ),
 ]
-AcceptDowntime = Annotated[bool, Option("Allow stopping a single-member cluster.")]
+AcceptDowntime = Annotated[bool, Option("Allow stopping a single-member cluster, or the last API server.")]
 Pause = Annotated[
     Callable[[str], bool] | None,
     Option(
@@ -96,7 +96,7 @@ Pause = Annotated[
         python="Called with a question before each member after the first. If it returns False, the run ends.",
     ),
 ]
-AcceptNoMargin = Annotated[bool, Option("Allow steps during which one more failure stops the cluster.")]
+AcceptNoMargin = Annotated[bool, Option("Allow giving up the last spare member, or growing to only two.")]
 Confirm = Annotated[
     str | Callable[[str], str] | None,
     Option(

@@ -19,6 +19,7 @@ from nornir_etcd.runbooks.arguments import (
     Results,
 )
 from nornir_etcd.runbooks.calling import builtin_command, run
+from nornir_etcd.runbooks.membership_options import UpdateApiserver
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -41,8 +42,9 @@ def deploy(
         Option("", python="Called with a question before an empty cluster starts that has backups. True confirms."),
     ] = None,
     update_kubeadm_config: Annotated[
-        bool, Option("Also write etcd_metrics_address into kubeadm's configuration, for later joins and upgrades.")
+        bool, Option("Add etcd_metrics_address to kubeadm's configuration. An address that it has is always updated.")
     ] = False,
+    update_apiserver: UpdateApiserver = None,
     offer: Offer = None,
     canary: Canary = 0,
     batch: Batch = 0,

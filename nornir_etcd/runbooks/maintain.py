@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from nornir_etcd.report.model import Report
 
-AcceptPause = Annotated[bool, Option("Allow defragmenting in a cluster of one or two members.")]
+AcceptPause = Annotated[bool, Option("Allow pausing a cluster of one or two members, or the last API server.")]
 AcceptRestart = Annotated[bool, Option("Allow restarting older etcd releases to defragment them, even if not full.")]
 
 

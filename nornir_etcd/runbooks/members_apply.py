@@ -19,6 +19,7 @@ from nornir_etcd.runbooks.arguments import (
     Results,
 )
 from nornir_etcd.runbooks.calling import builtin_command, run
+from nornir_etcd.runbooks.membership_options import UpdateApiserver
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -48,7 +49,7 @@ def members_apply(
             read=parse_member_ids,
         ),
     ] = (),
-    update_apiserver: Annotated[bool, Option("Update --etcd-servers of the API servers on the hosts.")] = False,
+    update_apiserver: UpdateApiserver = None,
     ask: Annotated[
         Callable[[str], bool] | None,
         Option("", python="Called with a question before such a member is removed, if `repair` is not set."),
@@ -63,7 +64,7 @@ def members_apply(
     """Add, remove, replace or repair members to match the inventory.
 
     Makes one change at a time and checks the quorum before each. New members join as learners and are promoted when
-    they have caught up. A learner that does not start is removed again. To continue an interrupted run, run the same
-    command again.
+    they have caught up. A learner that does not start is removed again. API servers on the hosts get the new endpoints
+    before a member that they use is removed. To continue an interrupted run, run the same command again.
     """
     return run(members_apply, locals())

@@ -2,8 +2,9 @@
 
 from typing import TYPE_CHECKING
 
-from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Overrides, Results
+from nornir_etcd.runbooks.arguments import AcceptDowntime, EventListener, Hosts, OnExecutor, Overrides, Results
 from nornir_etcd.runbooks.calling import builtin_command, run
+from nornir_etcd.runbooks.membership_options import UpdateApiserver
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -18,6 +19,8 @@ def members_plan(
     *,
     hosts: Hosts = None,
     overrides: Overrides = None,
+    accept_downtime: AcceptDowntime = False,
+    update_apiserver: UpdateApiserver = None,
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,

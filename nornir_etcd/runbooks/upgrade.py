@@ -38,7 +38,7 @@ def upgrade(
         Option("Target version, such as 3.6.17-0. Defaults to etcd_version. Required to downgrade.", "VERSION"),
     ] = None,
     update_kubeadm_config: Annotated[
-        bool, Option("Also write the version into kubeadm's configuration, for later joins and upgrades.")
+        bool, Option("Pin this version in kubeadm's configuration. An imageTag that it has is always updated.")
     ] = False,
     pause: Pause = None,
     rehearse_only: Annotated[

@@ -42,7 +42,7 @@ def test_damaged_data_is_named_and_replaced(cluster: Workspace) -> None:
     run = verify_after(cluster, f"head -c 200 /dev/urandom | dd of={newest} bs=1 seek=300 conv=notrunc")
     first, *_ = run.out.splitlines()
     assert first == Mentions("example CRITICAL: node-3:", "data", "damaged"), run.out
-    assert follow(cluster, run) == ["nornir-etcd members apply --hosts node-3 --accept-no-margin --yes"]
+    assert follow(cluster, run) == ["nornir-etcd members apply --hosts node-3 --yes"]
 
 
 @pytest.mark.parametrize(

@@ -6,6 +6,7 @@ import pytest
 
 from nornir_etcd.lab.clusters import kubeadm
 from nornir_etcd.lab.kubernetes import control_plane
+from nornir_etcd.model.kubeadm_config import etcd_servers, image_tag
 from tests.kubernetes.plane import HOSTS, Plane, eventually
 from tests.lab.adoption import wrong
 from tests.lab.deployments import scraped
@@ -26,7 +27,7 @@ def change_everything(plane: Plane) -> None:
     plane.upgrade("--update-kubeadm-config")
     plane.run("certs", "renew", "--force")
     plane.lose_data("node-3")
-    plane.run("members", "apply", "--yes", "--accept-no-margin")
+    plane.run("members", "apply", "--yes")
 
 
 def versions(plane: Plane) -> dict[str, str]:
@@ -66,6 +67,24 @@ def test_kubeadm_upgrades_joins_and_resets_after_our_changes(plane: Plane) -> No
     plane.run("members", "apply", "--yes", "--update-apiserver")
     assert versions(plane) == dict.fromkeys(("node-1", "node-2", SPARE), plane.next_release)
     assert lab.node("node-3").address not in plane.flags("node-1", "kube-apiserver")["etcd-servers"]
+
+
+def test_plain_commands_keep_the_tag_and_the_endpoints_in_kubeadms_configuration_current(plane: Plane) -> None:
+    plane.build()
+    plane.adopt()
+    plane.run("apiservers", "--update-kubeadm-config")
+    plane.run("upgrade", "--to", plane.release, "--update-kubeadm-config")
+    plane.upgrade()
+    vary(plane.workspace, "node-3", etcd_member="absent")
+    plane.run("members", "apply", "--accept-no-margin")
+    config = plane.kubectl(
+        "get --namespace kube-system configmap kubeadm-config --output jsonpath={.data.ClusterConfiguration}"
+    )
+    urls = [f"https://{plane.lab.node(host).address}:2379" for host in HOSTS[:2]]
+    assert (image_tag(config), etcd_servers(config)) == (plane.next_release, urls)
+    assert [plane.flags(host, "kube-apiserver")["etcd-servers"].count("https://") for host in HOSTS] == [2, 2, 2]
+    assert plane.lab.run("node-3", "curl -ksS https://127.0.0.1:6443/readyz").stdout == "ok"
+    assert plane.run("members", "apply").cluster["plan"] == []
 
 
 @pytest.mark.parametrize("plane", [1], indirect=True, ids=["one-host"])

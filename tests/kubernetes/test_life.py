@@ -79,7 +79,7 @@ def repair(plane: Plane) -> None:
         plane.lose_data("node-3")
     assert plane.workspace.run("verify").code == 1
     with plane.step("members apply") as pauses:
-        run = plane.run("members", "apply", "--yes", "--accept-no-margin")
+        run = plane.run("members", "apply", "--yes")
     assert max(pauses.values()) < NO_OUTAGE
     assert "3 of 3 members healthy" in run.out
 

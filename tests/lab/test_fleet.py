@@ -86,13 +86,15 @@ def test_what_needs_ssh_is_unknown_without_it_and_the_exit_code_shows_that(works
     assert all("refused" in one["message"] for one in run.findings("container.down", "unknown")), run.report
 
 
-def test_a_host_joins_a_live_cluster_only_with_confirmation_and_none_leaves_by_deploy(workspace: Workspace) -> None:
-    workspace.inventory(hosts={"node-3": None})
+def test_a_second_member_needs_a_confirmation_and_none_leaves_by_deploy(workspace: Workspace) -> None:
+    workspace.inventory(hosts={"node-2": None, "node-3": None})
     workspace.deployed()
-    workspace.inventory()
+    workspace.inventory(hosts={"node-2": None})
     run = workspace.deploy(code=3)
-    assert any("add-learner on node-3; pass --accept-no-margin" in line for line in run.cluster["refusals"])
+    assert any("promote-member on node-3; pass --accept-no-margin" in line for line in run.cluster["refusals"])
     assert workspace.lab.run("node-3", "find /etc/kubernetes /var/lib/etcd -type f 2>/dev/null; true").stdout == ""
+    workspace.inventory()
+    workspace.deploy()
     workspace.inventory(hosts={"node-2": None, "node-3": None})
     run = workspace.deploy(code=3)
     assert any("node-2" in line and "`nornir-etcd adopt`" in line for line in run.cluster["refusals"])

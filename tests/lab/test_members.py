@@ -98,6 +98,6 @@ def test_the_plan_grows_first_and_shrinks_at_the_end(workspace: Workspace) -> No
     replaced = workspace.run("members", "plan")
     gone = [("node-3", "remove-member"), ("node-3", "clear-member")]
     assert of_membership(replaced) == [*gone, *joins("node-4"), *joins("node-5")]
-    assert any("needs confirmation" in note for note in replaced.cluster["notes"])
+    assert not any("needs confirmation" in note for note in replaced.cluster["notes"])
     after = state(workspace)
     assert {name: after[name] for name in ("node-1", "node-2")} == {name: before[name] for name in ("node-1", "node-2")}

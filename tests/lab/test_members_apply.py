@@ -59,9 +59,7 @@ def test_one_grows_to_three_and_five_and_shrinks_to_three(workspace: Workspace) 
     before = workspace.lab.run("node-1", f"cat {MANIFEST}").stdout
     with writer(workspace, 1) as writing:
         want(workspace, 1, 2, 3)
-        refused = apply(workspace, code=3)
-        assert NARROW in "".join(refused.cluster["refusals"])
-        grown = apply(workspace, NARROW)
+        grown = apply(workspace)
         assert steps(grown) == [*joined("node-2"), *joined("node-3")]
         assert workspace.lab.run("node-1", f"cat {MANIFEST}").stdout == before, "nobody else is rolled"
         writing.change(endpoints=urls(workspace, 1, 2, 3))
@@ -119,9 +117,7 @@ def test_a_killed_member_is_replaced_and_neither_its_data_nor_those_of_another_c
         switch_off(lab, "node-3")
         writing.change(endpoints=urls(workspace, 1, 2))
         want(workspace, 1, 2, 4, absent=[3])
-        refused = apply(workspace, code=3)
-        assert NARROW in "".join(refused.cluster["refusals"])
-        replaced = apply(workspace, NARROW)
+        replaced = apply(workspace)
         assert steps(replaced) == [("node-3", "remove-member", "done"), *joined("node-4")]
         assert members(workspace) == voters(1, 2, 4)
         writing.change(endpoints=urls(workspace, 1, 2, 4))
@@ -163,6 +159,7 @@ def test_a_leader_is_removed_and_its_host_cleared_only_if_the_inventory_names_it
         left = apply(workspace, NARROW, code=1)
         assert (steps(left), members(workspace)) == ([], voters(1, 2, 4))
         want(workspace, 1, 2, absent=[4])
+        assert NARROW in "".join(apply(workspace, code=3).cluster["refusals"])
         shrunk = apply(workspace, NARROW, "--purge")
         assert steps(shrunk) == [("node-4", one, "done") for one in ("move-leader", "remove-member", "clear-member")]
         assert cleared(workspace, "node-4")
@@ -230,7 +227,7 @@ def test_lost_and_damaged_data_are_repaired_and_a_foreign_learner_is_left_alone(
         refused = apply(workspace, NARROW, code=3)
         assert any("--yes" in line and "node-2" in line for line in refused.cluster["refusals"])
         assert (state(workspace, 1, 2, 3), entries(workspace)) == (before, listed)
-        repaired = apply(workspace, NARROW, "--yes")
+        repaired = apply(workspace, "--yes")
         assert steps(repaired) == joined("node-2", "set-data-aside", "remove-member")
         assert not listed.keys() >= entries(workspace).keys(), "it has another ID"
         assert state(workspace, 1, 3) == {name: before[name] for name in ("node-1", "node-3")}
@@ -243,7 +240,7 @@ def test_lost_and_damaged_data_are_repaired_and_a_foreign_learner_is_left_alone(
         told = refused.cluster["refusals"]
         assert any("--yes" in line and "is corrupt (" in line and "invalid database" in line for line in told), told
         assert (state(workspace, 1, 2), entries(workspace)) == (before, listed)
-        mended = apply(workspace, NARROW, "--yes")
+        mended = apply(workspace, "--yes")
         assert steps(mended) == joined("node-3", "set-data-aside", "remove-member")
         assert lab.run("node-3", f"ls {DATA}.removed-*/member/snap/db").stdout, "what is left of the data is kept"
         writing.change(endpoints=urls(workspace, 1, 2, 3))
@@ -282,8 +279,8 @@ def test_an_api_server_follows_a_replacement_and_a_host_that_moves_keeps_its_mem
         replaced = apply(workspace, "--update-apiserver")
         assert steps(replaced, "remove-member", "promote-member", "replace-etcd-servers") == [
             ("node-4", "promote-member", "done"),
-            ("node-3", "remove-member", "done"),
             ("node-1", "replace-etcd-servers", "done"),
+            ("node-3", "remove-member", "done"),
         ]
         servers = f"--etcd-servers={','.join(urls(workspace, 1, 2, 4))}\n"
         assert servers in lab.run("node-1", f"cat {apiserver.MANIFEST}").stdout

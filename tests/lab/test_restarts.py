@@ -149,9 +149,9 @@ def test_the_labs_kubelet_waits_for_an_api_server_without_etcd(
     assert sum(line.text.endswith("/etcd-node-1: 504") for line in apiserver.log(fresh_lab, "node-1")) == calls
 
 
-@pytest.mark.parametrize(("answer", "expected"), [("y", ["own", "node-2", "node-3"]), ("", ["own"])])
+@pytest.mark.parametrize(("answer", "expected", "code"), [("y", ["own", "node-2", "node-3"], 0), ("", ["own"], 3)])
 def test_a_deploy_on_a_terminal_offers_all_members(
-    fresh_lab: Lab, tmp_path: Path, answer: str, expected: list[str]
+    fresh_lab: Lab, tmp_path: Path, answer: str, expected: list[str], code: int
 ) -> None:
     with_apiservers(fresh_lab, tmp_path, ("node-1",))
     main, side = pty.openpty()
@@ -165,7 +165,7 @@ def test_a_deploy_on_a_terminal_offers_all_members(
             shown += os.read(main, 65536) if select.select([main], [], [], 0.2)[0] else b""
         process.kill()
     os.close(main), os.close(side)
-    assert process.returncode == 0, shown
+    assert process.returncode == code, shown
     assert shown.count(b"example: give the API servers all members now? Each restarts once. [y/N") == 1
     assert servers(fresh_lab, "node-1") == expected
 
@@ -188,7 +188,7 @@ def test_no_api_server_restarts_while_another_one_is_not_ready(fresh_lab: Lab, t
     apiserver.place(fresh_lab, "node-2", servers="https://localhost:1")
     run = workspace.run("apiservers", "--set", "etcd_health_timeout=4")
     assert (run.code, apiserver.restarts(fresh_lab, "node-1")) == (3, 0)
-    assert Mentions("not changed", "no API server", "node-2") in run.out.splitlines()
+    assert run.cluster["refusals"] == [Mentions("not changed", "no API server", "node-2")]
 
 
 def test_the_lists_and_kubeadms_configuration_follow_the_members(fresh_lab: Lab, tmp_path: Path) -> None:
@@ -212,8 +212,9 @@ def test_the_lists_and_kubeadms_configuration_follow_the_members(fresh_lab: Lab,
     assert workspace.run("apiservers", "--update-kubeadm-config").code == 0
     assert in_config() == urls
     assert workspace.run("apiservers", "--update-kubeadm-config").cluster["outcome"] == "unchanged"
+    vary(workspace, "node-1", etcd_apiserver_endpoints="ask")
     vary(workspace, "node-3", etcd_member="absent")
-    run = workspace.run("members", "apply", "--accept-no-margin")
+    run = workspace.run("members", "apply", "--accept-no-margin", "--accept-downtime")
     assert run.code == 0, run.out + run.err
     assert (servers(fresh_lab, "node-1"), in_config()) == (["own", "node-2"], urls[:2])
 

@@ -108,7 +108,7 @@ def test_an_api_server_that_refuses_anonymous_requests_is_asked_with_a_certifica
     assert ask_safe_to_stop(workspace, "node-3", "--accept-unknown", code=0).endswith("API servers were not checked")
     refused = workspace.run("apiservers", "--hosts", "node-3")
     assert refused.code == 3
-    assert refused.steps("replace-etcd-servers")[0]["error"].endswith("pass --accept-downtime to accept that")
+    assert refused.cluster["refusals"][0].endswith("pass --accept-downtime to accept that")
     assert apiserver.restarts(lab, "node-3") == 0
 
 

@@ -116,7 +116,7 @@ def test_the_first_line_names_both_clusters_and_one_command(size: int, back: tup
     assert text.startswith("two clusters run: ")
     assert Mentions(f"{own} is the recovered", f"105 on {names}", "former") in text.splitlines()
     (split,) = (one for one in found.findings if one.code == "cluster.split")
-    command = f"nornir-etcd members apply --hosts {names.replace(', ', ',')} --accept-no-margin --yes"
+    command = f"nornir-etcd members apply --hosts {names.replace(', ', ',')} --yes"
     assert split.remedy.startswith(f"run `{command}`")
     assert [row.name for row in found.members if row.healthy] == own.split(", ")
 

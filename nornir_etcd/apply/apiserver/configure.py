@@ -1,6 +1,6 @@
 """Configures a host's API server to use the etcd cluster: certificate files, flags and endpoints."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from nornir.core.task import Result, Task
 
@@ -93,12 +93,13 @@ def write_apiserver_manifest(
     return replace_manifest(pod, expected, "our files", conflicts, dry_run=task.is_dry_run(dry_run))
 
 
-def replace_etcd_servers(
+def replace_etcd_servers(  # noqa: PLR0913 - the arguments of every task, and three keywords
     task: Task,
     cluster: Cluster,
     observation: ClusterObservation | None = None,
     *,
     all_members: bool = False,
+    members: Collection[str] | None = None,
     dry_run: bool | None = None,
 ) -> Result:
     """Make the host's API server use the members in the inventory, and wait until it runs with them.
@@ -111,6 +112,7 @@ def replace_etcd_servers(
         cluster: the host's cluster.
         observation: the state before the membership changed, which has the endpoints of members that have left.
         all_members: list all members even if there is only one endpoint now, as with `etcd_apiserver_endpoints: all`.
+        members: the hosts whose members may be added to the endpoints; by default, all members in the inventory.
         dry_run: overrides Nornir's setting. In a dry run, members may still have to join.
 
     Returns:
@@ -125,15 +127,16 @@ def replace_etcd_servers(
     pod = read_pod(task, cluster)
     is_dry_run = task.is_dry_run(dry_run)
     member = pod.member
-    member_list = _read_member_list(pod)
-    if not is_dry_run:
-        _require_voters(cluster, member, member_list)
     previous_list = quorum_member_list(observation) if observation else None
+    # With `members`, the host's own member may be down or gone.
+    member_list = previous_list if members and previous_list else _read_member_list(pod)
+    if not is_dry_run:
+        _require_voters([peer for peer in cluster.members if not members or peer.name in members], member, member_list)
     hosts = {**(observation.hosts if observation else {}), member.name: member.host}
     owners = endpoint_owners(cluster, (member_list, previous_list) if previous_list else (member_list,), hosts)
     try:
         servers = apiserver.parse_apiserver(pod.text).etcd_servers
-        stale = stale_client(member, servers, owners, all_members=all_members)
+        stale = stale_client(member, servers, owners, all_members=all_members, usable=members or None)
         expected = manifest_with_endpoints(pod.text, stale.expected) if stale else pod.text
     except ValueError as error:
         raise _not_editable_error(pod, error, f"--{FLAG}") from error
@@ -154,13 +157,13 @@ def _read_member_list(pod: ApiServerPod) -> MemberList:
     return member_list
 
 
-def _require_voters(cluster: Cluster, member: Member, member_list: MemberList) -> None:
-    """Raise StepFailed unless every member of the inventory is a voter.
+def _require_voters(peers: Sequence[Member], member: Member, member_list: MemberList) -> None:
+    """Raise StepFailed unless each of these members is a voter.
 
     Any other endpoint may belong to another etcd cluster, or to a learner, which accepts no writes.
     """
     voters = {url for info in member_list.members if info.client_urls and not info.is_learner for url in info.peer_urls}
-    if missing := [peer.name for peer in cluster.members if peer.peer_url not in voters]:
+    if missing := [peer.name for peer in peers if peer.peer_url not in voters]:
         cause = f"the cluster has no voting member for {', '.join(missing)}"
         raise _not_changed_error(member, cause, "change the membership first; see `nornir-etcd members plan`")
 

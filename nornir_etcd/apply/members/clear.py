@@ -20,9 +20,10 @@ from nornir_etcd.etcd.durations import seconds_to_read
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.observation import ClusterObservation
+from nornir_etcd.model.observation import ApiServerState, ClusterObservation
 from nornir_etcd.model.paths import CA, CERTIFICATE, KEY, MANIFEST_MODE, PURGED_INFIX, REMOVED_INFIX, Layout
 from nornir_etcd.observe.database_sizes import read_database_sizes
+from nornir_etcd.plan.apiserver.reliance import etcd_files_in_use
 from nornir_etcd.plan.deployment.other_tools import unneeded_pki_files
 from nornir_etcd.ssh.push import RunScript, WriteFile
 from nornir_etcd.ssh.result import last_lines, script_error
@@ -147,18 +148,15 @@ def _removable_files(member: MemberState) -> tuple[str, ...]:
     """
     apiserver = member.host.apiserver
     paths = member.paths
-    if apiserver is None:
-        return CERTIFICATE_FILE_NAMES
-    manifest = apiserver if isinstance(apiserver, Unknown) else apiserver.manifest
-    if manifest is None or isinstance(manifest, Unknown):
+    manifest = apiserver.manifest if isinstance(apiserver, ApiServerState) else apiserver
+    if apiserver is not None and (manifest is None or isinstance(manifest, Unknown)):
         raise StepFailed(
             "nothing was removed, because it is unknown which of etcd's certificate files the host's API server uses",
             host=member.name,
             found=manifest.reason if manifest else f"it runs, but has no manifest at {paths.apiserver_manifest}",
             remedy="set etcd_apiserver_manifest, or keep the certificates",
         )
-    used = [path for path in manifest.files.values() if path in paths.links or path.startswith(f"{paths.etcd}/")]
-    return tuple(name for name in CERTIFICATE_FILE_NAMES if name not in map(posixpath.basename, used))
+    return tuple(name for name in CERTIFICATE_FILE_NAMES if name not in etcd_files_in_use(member))
 
 
 def _unused_client_files(member: MemberState) -> tuple[str, ...]:

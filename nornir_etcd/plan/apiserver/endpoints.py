@@ -16,8 +16,7 @@ These are the rules for an API server's --etcd-servers:
   address of a previous member, as listed in the members' --initial-cluster.
 
 A learner cannot be an endpoint, because it refuses most requests (https://etcd.io/docs/v3.5/learning/design-learner/).
-Nor can a member that has yet to join. So the step comes after all membership changes, and its task refuses to run
-earlier.
+Nor can a member that has yet to join: the task refuses to add it. `plan.members.apiservers` orders the steps.
 """
 
 from __future__ import annotations
@@ -47,21 +46,20 @@ from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Maybe, Unknown
 
 FLAG = "etcd-servers"
-KUBEADM_ADVICE = (
-    "change etcd.external.endpoints in the ConfigMap kubeadm-config too: `kubeadm upgrade` writes the list from it"
-)
 
 
 class EndpointOptions(NamedTuple):
     """The operator's options for the etcd endpoints of the API servers on the hosts.
 
     Attributes:
-        update_apiserver: whether to update the endpoints when the membership changes.
+        update_apiserver: whether to update outdated endpoints; None to do so only when the members change.
         all_members: whether to give every API server all members, even if it now has only one.
+        follows_members: whether the command updates the endpoints when it changes the members.
     """
 
-    update_apiserver: bool = False
+    update_apiserver: bool | None = None
     all_members: bool = False
+    follows_members: bool = False
 
 
 class StaleClient(NamedTuple):
@@ -109,7 +107,12 @@ def should_use_all_members(member: Member, *, requested: bool = False) -> bool:
 
 
 def stale_client(
-    member: Member, servers: Sequence[str], ownership: EndpointOwners, *, all_members: bool = False
+    member: Member,
+    servers: Sequence[str],
+    ownership: EndpointOwners,
+    *,
+    all_members: bool = False,
+    usable: Collection[str] | None = None,
 ) -> StaleClient | None:
     """Return how the endpoints of the API server on a member's host differ from the members; None if they stay.
 
@@ -118,10 +121,12 @@ def stale_client(
         servers: its endpoints.
         ownership: the known owners of endpoints.
         all_members: whether the operator has asked for all members for this run.
+        usable: the hosts whose members may be added; None for all.
     """
     endpoints = group_by_owner(member, servers, ownership)
     used_members = set(endpoints.hosts_by_url.values())
-    client_urls = {expected.name: expected.client_url for expected in ownership.cluster.members}
+    listed = [peer for peer in ownership.cluster.members if usable is None or peer.name in {*usable, *used_members}]
+    client_urls = {peer.name: peer.client_url for peer in listed}
     missing = tuple(url for name, url in client_urls.items() if name not in used_members)
     needs_all_members = len(used_members) > 1 or (
         bool(used_members) and should_use_all_members(member, requested=all_members)
@@ -131,8 +136,8 @@ def stale_client(
     loopback_urls = (
         url for url in endpoints.hosts_by_url if (place := parse_endpoint(url)) and is_loopback(place.host)
     )
-    local_url = next(loopback_urls, member.client_url)
-    expected = (local_url, *(url for name, url in client_urls.items() if name != member.name), *endpoints.unknown)
+    local = [next(loopback_urls, member.client_url)] if member.name in client_urls else []
+    expected = (*local, *(url for name, url in client_urls.items() if name != member.name), *endpoints.unknown)
     return StaleClient(member.name, endpoints.gone, endpoints.leaving, missing, expected)
 
 
@@ -145,7 +150,9 @@ def manifest_with_endpoints(text: str, servers: Iterable[str]) -> str:
     return edited_manifest(text, flags={FLAG: ",".join(servers)}, annotations={})
 
 
-def stale_clients(state: ClusterState, *, all_members: bool = False) -> tuple[StaleClient, ...]:
+def stale_clients(
+    state: ClusterState, *, all_members: bool = False, usable: Collection[str] | None = None
+) -> tuple[StaleClient, ...]:
     """Return the API servers whose endpoints differ from the members, in inventory order.
 
     The result is empty without a quorum, because the member list may then be outdated.
@@ -153,35 +160,51 @@ def stale_clients(state: ClusterState, *, all_members: bool = False) -> tuple[St
     if state.member_list is None:
         return ()
     ownership = endpoint_owners(state.cluster, (state.member_list,), state.observation.hosts)
-    apiservers = [(member, apiserver_on(member)) for member in state.members]
+    apiservers = [(member, apiserver_on(member)) for member in state.apiserver_hosts]
     stale = (
-        stale_client(member, apiserver.etcd_servers, ownership, all_members=all_members)
+        stale_client(member, apiserver.etcd_servers, ownership, all_members=all_members, usable=usable)
         for member, apiserver in apiservers
         if isinstance(apiserver, ApiServer)
     )
     return tuple(filter(None, stale))
 
 
-def hosts_to_update(desired: DesiredState, state: ClusterState) -> frozenset[str]:
-    """Return the selected hosts on which an option or etcd_apiserver_endpoints allows new API server endpoints."""
+def is_update_requested(member: Member, options: EndpointOptions) -> bool:
+    """Whether an option or etcd_apiserver_endpoints asks for new endpoints on a host, even if no member changes."""
+    if options.update_apiserver is not None:
+        return options.update_apiserver
+    return should_use_all_members(member, requested=options.all_members)
+
+
+def hosts_to_update(desired: DesiredState, state: ClusterState, *, changes_members: bool = False) -> frozenset[str]:
+    """Return the selected hosts whose API server gets new endpoints if they are outdated.
+
+    Unless that is requested, it takes a change of members: in this plan, or in an earlier run that marked the host.
+    """
     options = desired.get(EndpointOptions)
-    return frozenset(
-        member.name
-        for member in state.on(desired.scope)
-        if options.update_apiserver or should_use_all_members(member, requested=options.all_members)
+    follows = options.follows_members and options.update_apiserver is None
+    return desired.scope.intersection(
+        host.name
+        for host in state.apiserver_hosts
+        if is_update_requested(host, options)
+        or (follows and (changes_members or host.is_marked) and host.settings.etcd_apiserver_endpoints != "keep")
     )
 
 
-def plan_endpoint_updates(state: ClusterState, scope: Collection[str], *, all_members: bool = False) -> Waves:
+def plan_endpoint_updates(
+    state: ClusterState, scope: Collection[str], *, all_members: bool = False, usable: Collection[str] | None = None
+) -> Waves:
     """Return the steps that update the API servers' endpoints, one per wave, so that the others keep serving.
 
-    They must come after all membership changes. If a manifest cannot be edited, there is no step, but `apiserver_lines`
-    shows it. API servers that have no member at all come first.
+    The members in `usable`, by default all, must vote by then. If a manifest cannot be edited, there is no step, but
+    `apiserver_lines` shows it. API servers that have no member at all come first.
     """
-    stale_servers = [stale for stale in stale_clients(state, all_members=all_members) if stale.host in scope]
+    outdated = [stale for stale in stale_clients(state, all_members=all_members, usable=usable) if stale.host in scope]
+    members = tuple(sorted(usable or ()))
+    reason = f"the API server's --{FLAG}"
     return tuple(
-        (Step(stale.host, Action.REPLACE_ETCD_SERVERS, f"the API server's --{FLAG}: {stale.reason}", diff=diff),)
-        for stale in sorted(stale_servers, key=lambda stale: len(stale.missing) < len(state.members))
+        (Step(stale.host, Action.REPLACE_ETCD_SERVERS, f"{reason}: {stale.reason}", diff=diff, members=members),)
+        for stale in sorted(outdated, key=lambda stale: len(stale.missing) < len(usable or state.members))
         if not isinstance(diff := servers_diff(state, stale), Unknown)
     )
 
@@ -189,7 +212,7 @@ def plan_endpoint_updates(state: ClusterState, scope: Collection[str], *, all_me
 def plan_updates_before_restarts(desired: DesiredState, state: ClusterState) -> Waves:
     """Return the steps that give API servers all members before a deploy or an upgrade restarts members.
 
-    Steps are planned only if the operator has asked for them, and not while a member has yet to join. An API server is
+    Steps are planned only for `hosts_to_update`, and not while a member has yet to join. An API server is
     skipped if the member on its host is unhealthy.
     """
     if not all(member.entry in state.voters for member in state.members):
@@ -222,8 +245,7 @@ def apiserver_lines(state: ClusterState) -> Iterator[str]:
             if isinstance(diff, Unknown):
                 remedy = f"set it by hand, since {diff.reason}"
             expected = f"expected --{FLAG}={','.join(stale.expected)}"
-            kubeadm_advice = "" if should_use_all_members(member) else f", and {KUBEADM_ADVICE}"
-            yield f"{prefix}: {stale.reason}; {expected}; {remedy}{kubeadm_advice}"
+            yield f"{prefix}: {stale.reason}; {expected}; {remedy}"
         else:
             yield f"{prefix}: {_unchanged_reason(member, endpoints, state)}"
         if endpoints.unknown and endpoints.hosts_by_url:

@@ -10,6 +10,7 @@ from urllib.parse import urlsplit
 
 from nornir_etcd.etcd.answers import MemberList
 from nornir_etcd.etcd.urls import urls_in
+from nornir_etcd.model.apiserver import WILDCARD_ADDRESSES
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import HostObservation
@@ -34,12 +35,14 @@ class EndpointOwners(NamedTuple):
         expected: the inventory's host name for each endpoint; empty for a member that is not in the inventory.
         leaving: the endpoints of leaving members, and the old endpoints of members whose address changes.
         previous_addresses: the addresses that once belonged to a member.
+        without_loopback: the hosts whose member does not listen at a loopback address: another etcd may.
     """
 
     cluster: Cluster
     expected: Mapping[ParsedEndpoint, str]
     leaving: frozenset[ParsedEndpoint]
     previous_addresses: frozenset[str]
+    without_loopback: frozenset[str]
 
     def looks_like_member(self, endpoint: ParsedEndpoint) -> bool:
         """Whether an endpoint uses HTTPS and the cluster's client port, as the members' endpoints do."""
@@ -98,7 +101,16 @@ def endpoint_owners(
     expected = {
         endpoint: name for endpoint, name in _configured_endpoints(cluster, hosts) if endpoint not in advertised
     } | expected
-    return EndpointOwners(cluster, expected, gone, frozenset(_initial_cluster_addresses(cluster, hosts)))
+    observed = [MemberState.of(host, hosts[host.name]) for host in cluster.hosts if host.name in hosts]
+    without_loopback = frozenset(host.name for host in observed if _avoids_loopback(host))
+    previous_addresses = frozenset(_initial_cluster_addresses(cluster, hosts))
+    return EndpointOwners(cluster, expected, gone, previous_addresses, without_loopback)
+
+
+def _avoids_loopback(member: MemberState) -> bool:
+    endpoints = filter(None, map(parse_endpoint, member.flag("listen-client-urls").split(",")))
+    listening = [endpoint.host for endpoint in endpoints]
+    return bool(listening) and not any(is_loopback(host) or host in WILDCARD_ADDRESSES for host in listening)
 
 
 def _configured_endpoints(
@@ -134,11 +146,17 @@ def group_by_owner(member: Member, servers: Iterable[str], ownership: EndpointOw
         url: name for url, endpoint in parsed.items() if endpoint and (name := _owner_name(member, endpoint, ownership))
     }
     leaving = tuple(url for url, endpoint in parsed.items() if endpoint in ownership.leaving)
+    if member.settings.etcd_member == "absent":
+        leaving += tuple(url for url, name in hosts_by_url.items() if name == member.name)
+        hosts_by_url = {url: name for url, name in hosts_by_url.items() if url not in leaving}
     unowned = {url: endpoint for url, endpoint in parsed.items() if url not in hosts_by_url and url not in leaving}
     possible_members = {
         url: endpoint
         for url, endpoint in unowned.items()
-        if endpoint and endpoint not in ownership.expected and ownership.looks_like_member(endpoint)
+        if endpoint
+        and endpoint not in ownership.expected
+        and ownership.looks_like_member(endpoint)
+        and not is_loopback(endpoint.host)
     }
     previous_urls = [url for url, endpoint in possible_members.items() if endpoint.host in ownership.previous_addresses]
     # In a list with members, an IP address with etcd's port counts as a previous member's.
@@ -150,11 +168,8 @@ def group_by_owner(member: Member, servers: Iterable[str], ownership: EndpointOw
 
 def _owner_name(member: Member, endpoint: ParsedEndpoint, ownership: EndpointOwners) -> str:
     """Return the host in the inventory that an endpoint belongs to; empty if there is none."""
-    return (
-        member.name
-        if is_loopback(endpoint.host) and ownership.looks_like_member(endpoint)
-        else ownership.expected.get(endpoint, "")
-    )
+    is_local = is_loopback(endpoint.host) and member.name not in ownership.without_loopback
+    return member.name if is_local and ownership.looks_like_member(endpoint) else ownership.expected.get(endpoint, "")
 
 
 def _initial_cluster_addresses(cluster: Cluster, hosts: Mapping[str, HostObservation]) -> Iterator[str]:

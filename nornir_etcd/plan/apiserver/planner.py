@@ -4,9 +4,10 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from nornir_etcd.exceptions import argument
+from nornir_etcd.model.apiserver import ApiServer
 from nornir_etcd.model.definition import definition_diff
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.model.kubeadm_config import NAME, etcd_servers, with_etcd_servers
+from nornir_etcd.model.kubeadm_config import NAME, etcd_servers, has_metrics_address, image_tag, with_etcd_servers
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, no_quorum_refusal
 from nornir_etcd.pki.store_content import StoreContent
@@ -35,6 +36,16 @@ class KubeadmConfig(NamedTuple):
     gets_version: bool = False
     text: Maybe[str] | None = None
     gets_metrics: bool = False
+
+    @property
+    def image_tag(self) -> str:
+        """The tag to which the configuration pins etcd; empty if it has none, or was not read."""
+        return image_tag(self.text) if isinstance(self.text, str) else ""
+
+    @property
+    def has_metrics(self) -> bool:
+        """Whether the configuration is known to have its own address for the members' metrics."""
+        return isinstance(self.text, str) and has_metrics_address(self.text)
 
 
 def plan_apiservers(desired: DesiredState, state: ClusterState, _store: StoreContent) -> Plan:
@@ -103,48 +114,72 @@ def option_refusal(state: ClusterState, fault: Fault) -> Refusal:
 
 
 def config_host(state: ClusterState) -> str:
-    """Return the host on which kubectl reads kubeadm's configuration: the first with an API server."""
-    return next((member.name for member in state.members if reliance.apiserver_on(member)), state.members[0].name)
+    """Return the host on which kubectl reads kubeadm's configuration: one with an API server, a healthy one if any."""
+    hosts = [host for host in state.apiserver_hosts if isinstance(reliance.apiserver_on(host), ApiServer)]
+    return min(hosts or state.members, key=lambda host: host.name not in state.healthy).name
 
 
 def with_kubeadm_servers(planned: Plan, desired: DesiredState, state: ClusterState) -> Plan:
     """Return the plan with a last step that writes the members into kubeadm's configuration.
 
-    The step is added if the operator asks for it, or if the configuration already has a list of members, which is then
-    kept up to date.
+    The step is added if the operator asks for it. A list of members that the configuration already has is updated
+    whenever the API servers' endpoints may be.
     """
-    config = desired.get(KubeadmConfig).text
-    is_requested = desired.get(KubeadmConfig).gets_servers
+    config = desired.get(KubeadmConfig)
     is_kubeadms = state.members[0].settings.etcd_preset == "kubeadm"
-    diff = ""
-    problem = config.reason if isinstance(config, Unknown) else ""
-    is_listed = isinstance(config, str) and _lists_members(config, state)
-    will_vote = planned.again or all(member.entry in state.voters for member in state.members)
-    if isinstance(config, str) and (is_requested or is_listed) and will_vote:
-        try:
-            servers = [member.client_url for member in state.members]
-            diff = definition_diff(config, with_etcd_servers(config, servers), NAME)
-        except ValueError as error:
-            problem = str(error)
-    if is_requested and (problem or not is_kubeadms):
-        fault = Fault(problem, "leave the option out") if is_kubeadms else NOT_BUILT_BY_KUBEADM
-        return Plan(refusals=(option_refusal(state, fault),))
-    if diff:
-        step = Step(
-            config_host(state), Action.UPDATE_KUBEADM_SERVERS, "so that kubeadm keeps these endpoints", diff=diff
-        )
+    changes_members = any(step.action.touches == "membership" for step in planned.steps)
+    hosts = endpoints.hosts_to_update(desired, state, changes_members=changes_members)
+    is_listed = _lists_members(config.text, state)
+    diff = _servers_diff(config.text, state) if config.gets_servers or (is_listed and hosts) else ""
+    if config.gets_servers and not is_kubeadms and not is_listed:
+        return Plan(refusals=(option_refusal(state, NOT_BUILT_BY_KUBEADM),))
+    if config.gets_servers and isinstance(diff, Unknown):
+        return Plan(refusals=(option_refusal(state, Fault(diff.reason, "leave the option out")),))
+    is_forecast = planned.again and planned.horizon is not None
+    is_due = is_forecast or all(member.entry in state.voters for member in state.members)
+    if diff and not isinstance(diff, Unknown) and is_due:
+        reason = "so that kubeadm keeps these endpoints"
+        step = Step(config_host(state), Action.UPDATE_KUBEADM_SERVERS, reason, diff=diff)
         return planned._replace(waves=(*planned.waves, (step,)))
     changes = [step for step in planned.steps if step.action is Action.REPLACE_ETCD_SERVERS]
-    if is_kubeadms and changes and (problem or not is_listed):
-        why = f"`kubeadm upgrade` resets --{endpoints.FLAG} from the ConfigMap {NAME}"
-        return planned.noting(changes, [f"{why}: to keep all members, run `{COMMAND} --update-kubeadm-config`"])
-    return planned
+    if is_listed and not isinstance(diff, Unknown):
+        return planned
+    return planned.noting(
+        changes, _reset_notes(config.text, is_addable=is_kubeadms and not is_listed) if changes else ()
+    )
 
 
-def _lists_members(config: str, state: ClusterState) -> bool:
-    """Whether kubeadm's configuration lists several etcd endpoints, all of current or previous members."""
+def _reset_notes(config: Maybe[str] | None, *, is_addable: bool) -> Iterator[str]:
+    """Yield that kubeadm would undo new endpoints which its configuration does not get."""
+    why = f"`kubeadm upgrade` resets --{endpoints.FLAG} from the ConfigMap {NAME}"
+    if is_addable:
+        yield f"{why}: to keep all members, run `{COMMAND} --update-kubeadm-config`"
+    elif isinstance(config, Unknown) or etcd_servers(config or ""):
+        yield f"{why}: if kubeadm manages the API servers, change the list there too"
+
+
+def listed_servers_diff(desired: DesiredState, state: ClusterState) -> str:
+    """Return how a list of members in kubeadm's configuration must change; empty if there is none to change."""
+    text = desired.get(KubeadmConfig, default=KubeadmConfig()).text
+    diff = _servers_diff(text, state) if _lists_members(text, state) else ""
+    return "" if isinstance(diff, Unknown) else diff
+
+
+def _servers_diff(config: Maybe[str] | None, state: ClusterState) -> Maybe[str]:
+    if not isinstance(config, str):
+        return "" if config is None else config
+    try:
+        return definition_diff(config, with_etcd_servers(config, [member.client_url for member in state.members]), NAME)
+    except ValueError as error:
+        return Unknown(str(error))
+
+
+def _lists_members(config: Maybe[str] | None, state: ClusterState) -> bool:
+    """Whether kubeadm's configuration lists only current or previous members, and not just one that stays."""
     ownership = owners.endpoint_owners(
         state.cluster, (state.member_list,) if state.member_list else (), state.observation.hosts
     )
-    servers = etcd_servers(config)
-    return len(servers) > 1 and not owners.group_by_owner(state.members[0], servers, ownership).unknown
+    servers = etcd_servers(config) if isinstance(config, str) else []
+    listed = owners.group_by_owner(state.members[0], servers, ownership)
+    has_only_members = set(listed.unknown) <= {host.client_url for host in state.cluster.leaving}
+    return has_only_members and (len(servers) > 1 or len(servers) > len(listed.hosts_by_url))

@@ -6,11 +6,12 @@ the Pod's mirror through the API server on its host (kubeadm 1.33 and later). Wi
 """
 
 from collections.abc import Collection, Mapping
+from posixpath import basename
 
-from nornir_etcd.model.apiserver import WILDCARD_ADDRESSES, ApiServer
+from nornir_etcd.model.apiserver import ApiServer
 from nornir_etcd.model.member_state import KUBELET_DELAY_SECONDS, MemberState
-from nornir_etcd.model.observation import ApiServerState, ClusterObservation
-from nornir_etcd.model.state import ClusterState
+from nornir_etcd.model.observation import ApiServerState
+from nornir_etcd.model.state import ClusterState, is_healthy
 from nornir_etcd.plan.apiserver.owners import EndpointsByOwner, endpoint_owners, group_by_owner, parse_endpoint
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Maybe, Unknown
@@ -23,6 +24,8 @@ The first figure applies if the API server is stopped first, the second if it ke
 docs/project/performance.md has the measurements, and `apply.apiserver.end` the reasons for the order.
 """
 
+MemberSets = tuple[frozenset[str] | None, ...]
+"""The hosts of the members in each endpoint list of an API server; None if the list may have a load balancer."""
 
 _NOT_KNOWN = "it is not known whether one runs"
 
@@ -40,6 +43,14 @@ def apiserver_on(member: MemberState) -> Maybe[ApiServer | None]:
     if apiserver is None:
         return None
     return apiserver.manifest or Unknown(f"it runs, and its manifest is not at {member.paths.apiserver_manifest}")
+
+
+def etcd_files_in_use(member: MemberState) -> frozenset[str]:
+    """Return the names of the files in etcd's certificate folder that the API server on the host is known to use."""
+    apiserver = apiserver_on(member)
+    paths = member.paths
+    files = apiserver.files.values() if isinstance(apiserver, ApiServer) else ()
+    return frozenset(basename(path) for path in files if path in paths.links or path.startswith(f"{paths.etcd}/"))
 
 
 def endpoints_by_host(state: ClusterState) -> dict[str, EndpointsByOwner]:
@@ -64,27 +75,10 @@ def endpoint_lists(state: ClusterState) -> dict[str, list[EndpointsByOwner]]:
         state.cluster, (state.member_list,) if state.member_list else (), state.observation.hosts
     )
     return {
-        member.name: [
-            _disown_foreign_loopback(member, group_by_owner(member, servers, ownership))
-            for servers in apiserver.etcd_lists
-        ]
-        for member in state.members
+        member.name: [group_by_owner(member, servers, ownership) for servers in apiserver.etcd_lists]
+        for member in state.apiserver_hosts
         if isinstance(apiserver := apiserver_on(member), ApiServer)
     }
-
-
-def _disown_foreign_loopback(member: MemberState, endpoints: EndpointsByOwner) -> EndpointsByOwner:
-    """Return the endpoints with loopback URLs as unknown if the member does not listen there: another etcd may."""
-    listening = [
-        endpoint.host for endpoint in map(parse_endpoint, member.flag("listen-client-urls").split(",")) if endpoint
-    ]
-    if not listening or any(is_loopback(host) or host in WILDCARD_ADDRESSES for host in listening):
-        return endpoints
-    loopback_urls = [
-        url for url in endpoints.hosts_by_url if (endpoint := parse_endpoint(url)) and is_loopback(endpoint.host)
-    ]
-    named = {url: name for url, name in endpoints.hosts_by_url.items() if url not in loopback_urls}
-    return endpoints._replace(hosts_by_url=named, unknown=(*endpoints.unknown, *loopback_urls))
 
 
 def is_used(state: ClusterState, host: str) -> bool:
@@ -94,21 +88,41 @@ def is_used(state: ClusterState, host: str) -> bool:
     )
 
 
-def apiservers_failing_without(state: ClusterState, hosts: Collection[str]) -> frozenset[str]:
-    """Return the hosts whose API server stops working if the members on `hosts` stop.
+def member_sets(state: ClusterState) -> dict[str, MemberSets]:
+    """Return, by host, the members in each endpoint list of its API server, including those that leave or move."""
+    entries = {host.name: state.owner_of_data(host) or host.entry for host in state.hosts}
+    advertised = {parse_endpoint(url): name for name, entry in entries.items() if entry for url in entry.client_urls}
 
-    An API server fails if one of its endpoint lists has a stopping member and no other healthy member. One such list is
-    enough, even a list of --etcd-servers-overrides. A list with an unknown endpoint is skipped, because that may be a
-    load balancer.
+    def names(host: str, endpoints: EndpointsByOwner) -> frozenset[str] | None:
+        places = filter(None, map(parse_endpoint, endpoints.leaving))
+        leaving = {host if is_loopback(place.host) else advertised.get(place, "") for place in places}
+        return None if endpoints.unknown else frozenset({*endpoints.hosts_by_url.values(), *leaving} - {""})
+
+    return {host: tuple(names(host, part) for part in lists) for host, lists in endpoint_lists(state).items()}
+
+
+def serving_hosts(state: ClusterState) -> frozenset[str]:
+    """Return the hosts whose member serves, even if it is about to leave or to move."""
+    changing = [host for host in state.hosts if host.entry is None or host in state.leaving]
+    return state.healthy.union(host.name for host in changing if is_healthy(host.endpoint))
+
+
+def failing_without(lists: Mapping[str, MemberSets], serving: frozenset[str], hosts: Collection[str]) -> frozenset[str]:
+    """Return the API servers with a list that has a member on `hosts`, and no other member that is `serving`.
+
+    One such list is enough, even a list of --etcd-servers-overrides.
     """
-    stopping = set(hosts)
-    failing = set()
-    for host, lists in endpoint_lists(state).items():
-        for endpoints in lists:
-            usable = set(endpoints.hosts_by_url.values()) & (state.healthy | stopping)
-            if usable and usable <= stopping and not endpoints.unknown:
-                failing.add(host)
-    return frozenset(failing)
+    stopping = frozenset(hosts)
+    return frozenset(
+        name
+        for name, sets in lists.items()
+        if any(members and members & stopping and not members & (serving - stopping) for members in sets)
+    )
+
+
+def apiservers_failing_without(state: ClusterState, hosts: Collection[str]) -> frozenset[str]:
+    """Return the hosts whose API server stops working if the members on `hosts` stop."""
+    return failing_without(member_sets(state), serving_hosts(state), hosts)
 
 
 def _only_member(endpoints: EndpointsByOwner) -> str:
@@ -150,14 +164,6 @@ def is_apiserver_starting(member: MemberState, state: ClusterState) -> bool:
     container = host.apiserver.container
     is_new = manifest is not None and host.clock - manifest.mtime < KUBELET_DELAY_SECONDS
     return is_new or (container is not None and container.running)
-
-
-def api_availability_doubt(observation: ClusterObservation, host: str) -> str:
-    """Return why it is unclear whether another API server is ready besides that on `host`; empty if it is clear."""
-    if host not in observation.possible_apiservers or observation.ready_apiservers - {host}:
-        return ""
-    doubts = (f"{name}: {why}" for name, why in observation.unclear_apiservers.items() if name != host)
-    return next((f"no other API server is known to be ready: {doubt}" for doubt in doubts), "")
 
 
 def downtime_sentence(state: ClusterState, sole_members: Mapping[str, str]) -> str:

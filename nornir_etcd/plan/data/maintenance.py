@@ -26,6 +26,7 @@ from nornir_etcd.plan.data.sizes import mib
 from nornir_etcd.plan.deployment.origin import data_elsewhere
 from nornir_etcd.plan.deployment.rolling_restart import move_leader_first
 from nornir_etcd.plan.desired import DesiredState
+from nornir_etcd.plan.gate.apiservers import last_apiserver
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.gate.voters import lost_quorum
 from nornir_etcd.plan.hashes import damaged_databases, hash_disagreement
@@ -175,7 +176,8 @@ def _obstacle(member: MemberState, state: ClusterState, desired: DesiredState) -
         remedy = f"pass {argument('accept_restart', '=True')}"
         return Fault(f"{member.status.version} is only defragmented safely while it is stopped", remedy)
     is_unconfirmed = space.needs_every_member(state) and not desired.accept_downtime
-    if is_unconfirmed and (downtime := lost_quorum(Question("offline" if stops else "pause", state, member.name))):
+    question = Question("offline" if stops else "pause", state, member.name, accept_downtime=desired.accept_downtime)
+    if downtime := (lost_quorum(question) if is_unconfirmed else None) or last_apiserver(question):
         return downtime
     if (no_room := _space_obstacle(member, member.status)) or not stops:
         return no_room

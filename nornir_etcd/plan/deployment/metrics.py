@@ -71,6 +71,20 @@ def _belongs_to_member(listener: Listener, member: MemberState) -> bool:
     return listener.process in {"", "etcd"} and _address(listener) in bound_addresses(member.written_flag(FLAG))
 
 
+def is_for_all_hosts(member: MemberState) -> bool:
+    """Whether a member's address for metrics is valid on every host, as kubeadm's configuration requires."""
+    address = metrics_address(member.settings)
+    return address == ALL_ADDRESSES or is_loopback(address)
+
+
+def changes_metrics(desired: DesiredState, state: ClusterState) -> bool:
+    """Whether etcd_metrics_address gives a selected member other URLs than it has."""
+    members = [member for member in state.on(desired.scope) if member.settings.etcd_metrics_address]
+    return any(
+        url_flags(desired.definitions.get(member.name)).get(FLAG, "") != member.written_flag(FLAG) for member in members
+    )
+
+
 def kubeadm_note(member: MemberState) -> str:
     """Return advice on how to keep the metrics address through a `kubeadm upgrade`.
 
@@ -78,24 +92,28 @@ def kubeadm_note(member: MemberState) -> str:
     """
     why = f"the next `kubeadm upgrade` reverts --{FLAG}"
     command = "run `nornir-etcd deploy --update-kubeadm-config`"
-    address = metrics_address(member.settings)
-    if address == ALL_ADDRESSES or is_loopback(address):
+    if is_for_all_hosts(member):
         return f"{why}: to keep it, {command}"
     return f"{why}: run `nornir-etcd deploy` after it, or set etcd_metrics_address to all and {command}"
 
 
 def with_kubeadm_metrics(planned: Plan, desired: DesiredState, state: ClusterState) -> Plan:
-    """Return the plan with a last step that writes the address into kubeadm's configuration, if that was asked for."""
+    """Return the plan with a step that writes the address into kubeadm's configuration.
+
+    If the operator has asked for that, it is the last step. An address that the configuration already has is updated
+    before the first member changes, because a later run could not tell that it is outdated by this one.
+    """
     config = desired.get(KubeadmConfig)
-    if not config.gets_metrics:
-        return planned
     diff = _config_diff(config.text, state)
     if isinstance(diff, Fault):
-        return Plan(refusals=(option_refusal(state, diff),))
-    if not diff or planned.again:  # Only the last plan of a run gets this step.
-        return planned
+        return Plan(refusals=(option_refusal(state, diff),)) if config.gets_metrics else planned
     step = Step(config_host(state), Action.UPDATE_KUBEADM_METRICS, "so that kubeadm keeps this address", diff=diff)
-    return planned._replace(waves=(*planned.waves, (step,)))
+    if diff and config.gets_metrics and not planned.again:  # Only the last plan of a run gets this step.
+        return planned._replace(waves=(*planned.waves, (step,)))
+    is_rolling = planned.steps and planned.horizon is None and changes_metrics(desired, state)
+    if diff and not config.gets_metrics and config.has_metrics and is_rolling:
+        return planned._replace(waves=((step,), *planned.waves))
+    return planned
 
 
 def _config_diff(config: Maybe[str] | None, state: ClusterState) -> str | Fault:

@@ -19,10 +19,10 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.planner import NOT_BUILT_BY_KUBEADM, KubeadmConfig, config_host, option_refusal
-from nornir_etcd.plan.deployment.metrics import kubeadm_note
+from nornir_etcd.plan.deployment.metrics import is_for_all_hosts, kubeadm_note
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Plan, Step
-from nornir_etcd.unknown import Unknown
+from nornir_etcd.unknown import Maybe, Unknown
 from nornir_etcd.util.yaml_writer import single_quoted
 
 KUBESPRAY_ENV_FILE = "/etc/etcd.env"
@@ -143,13 +143,13 @@ def _kubeadm_notes(member: MemberState, flags: Mapping[str, str], text: str, con
     """
     if METRICS in flags and member.settings.etcd_metrics_address:
         flags = {name: value for name, value in flags.items() if name != METRICS}
-        if not config.gets_metrics:
+        if not config.gets_metrics and not (config.has_metrics and is_for_all_hosts(member)):
             yield kubeadm_note(member)
     if flags:
         names = ", ".join(f"--{name}" for name in flags)
         remedy = "put them into the ConfigMap kubeadm-config (etcd.local.extraArgs), or pass it --etcd-upgrade=false"
         yield f"the next `kubeadm upgrade` reverts the changed flags ({names}): {remedy}"
-    if not config.gets_version and image_of(text) != image_of(member.definition or ""):
+    if not config.gets_version and not config.image_tag and image_of(text) != image_of(member.definition or ""):
         version = member.settings.etcd_version
         command = f"nornir-etcd upgrade --to {version} --update-kubeadm-config"
         why = f"`kubeadm join` starts new members with kubeadm's own release of etcd, not with {version}"
@@ -174,21 +174,21 @@ def _kubespray_notes(member: MemberState, flags: Mapping[str, str], text: str) -
 
 
 def with_kubeadm_config(planned: Plan, desired: DesiredState, state: ClusterState) -> Plan:
-    """Return the plan with a last step that writes the version into kubeadm's configuration, if that was asked for."""
-    config = desired.get(KubeadmConfig).text
+    """Return the plan with a last step that writes the version into kubeadm's configuration.
+
+    A tag that the configuration already has is kept up to date. A new one pins etcd, so the operator must ask for it.
+    """
+    config = desired.get(KubeadmConfig)
     member = state.members[0]
-    if config is None:
-        return planned
     tag = member.settings.etcd_version
-    if member.settings.etcd_preset != "kubeadm":
-        return Plan(refusals=(option_refusal(state, NOT_BUILT_BY_KUBEADM),))
-    if isinstance(config, Unknown):
-        fault = Fault(config.reason, "leave it out, or make kubectl work there")
-        return Plan(refusals=(option_refusal(state, fault),))
-    try:
-        diff = definition_diff(config, with_image_tag(config, member.settings.etcd_image), NAME)
-    except ValueError as error:
-        return Plan(refusals=(option_refusal(state, Fault(str(error), "leave it out")),))
+    if config.text is None or not (config.gets_version or _tag_follows(planned, desired, state)):
+        return planned
+    diff = _tag_diff(config.text, member)
+    if isinstance(diff, Fault) and config.gets_version:
+        return Plan(refusals=(option_refusal(state, diff),))
+    if isinstance(diff, Fault):
+        note = f"{state.name}: etcd.local.imageTag in the ConfigMap {NAME} is not set to {tag}: {diff.reason}"
+        return planned._replace(notes=(*planned.notes, note))
     if not diff:
         return planned
     note = f"{state.name}: kubeadm then uses etcd {tag}, also in every later upgrade, until {NAME} is changed"
@@ -197,3 +197,29 @@ def with_kubeadm_config(planned: Plan, desired: DesiredState, state: ClusterStat
     reason = "kubeadm starts new members with this version"
     step = Step(config_host(state), Action.UPDATE_KUBEADM_CONFIG, reason, diff=diff)
     return planned._replace(waves=(*planned.waves, (step,))).noting([step], [note])
+
+
+def _tag_diff(config: Maybe[str], member: MemberState) -> str | Fault:
+    """Return what changes in kubeadm's configuration, or why it cannot get the member's tag."""
+    if member.settings.etcd_preset != "kubeadm":
+        return NOT_BUILT_BY_KUBEADM
+    if isinstance(config, Unknown):
+        return Fault(config.reason, "leave it out, or make kubectl work there")
+    try:
+        return definition_diff(config, with_image_tag(config, member.settings.etcd_image), NAME)
+    except ValueError as error:
+        return Fault(str(error), "leave it out")
+
+
+def _tag_follows(planned: Plan, desired: DesiredState, state: ClusterState) -> bool:
+    """Whether kubeadm's configuration has a tag that is outdated once the plan has given every member its release."""
+    pinned = desired.get(KubeadmConfig).image_tag
+    expected = parse_version(state.members[0].settings.etcd_version)
+    upgraded = {step.host for step in planned.steps if step.action in {Action.UPGRADE_MEMBER, Action.FINISH_UPGRADE}}
+    running = {member.name: member.status and version_or_none(member.status.version) for member in state.members}
+    if not pinned or any(version != expected for name, version in running.items() if name not in upgraded):
+        return False
+    # A later tag was set for an upgrade that is still to come, unless this is a downgrade.
+    is_later = (version_or_none(pinned) or expected) > expected
+    is_upgrade = any((running[name] or expected) < expected for name in upgraded)
+    return not is_later or (desired.names_version and not is_upgrade)

@@ -19,7 +19,7 @@ from dataclasses import replace
 from typing import NamedTuple, get_args
 
 from nornir_etcd.plan.actions import Disturbance
-from nornir_etcd.plan.gate import links, machine, start, voters
+from nornir_etcd.plan.gate import apiservers, links, machine, start, voters
 from nornir_etcd.plan.gate.question import Objection, Question
 
 
@@ -71,9 +71,9 @@ START_DANGERS = (NO_RETURN, Danger("machine.no_return", start.no_return, MACHINE
 """The dangers of a member's next start, in each affected cluster. They apply even to a member that is down."""
 MACHINE_DANGERS = (
     Danger("machine.other_etcd", machine.other_etcds, MACHINE, "other etcds"),
-    Danger("apiserver.last", machine.lost_api, MACHINE, API),
+    Danger(apiservers.CODE, apiservers.last_apiserver, ABSENCE, API),
 )
-"""The dangers to other services on a machine that stops. They apply even if the member itself is down."""
+"""The dangers to other services. If a machine stops, they apply even if the member itself is down."""
 DANGERS = (NO_QUORUM, *CLUSTER_DANGERS, *START_DANGERS, *MACHINE_DANGERS)
 
 

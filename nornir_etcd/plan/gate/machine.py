@@ -16,7 +16,6 @@ from nornir_etcd.plan.apiserver.reliance import apiserver_on, apiservers_failing
 from nornir_etcd.plan.boot import starter_fault
 from nornir_etcd.plan.gate.links import SEE_THE_LOGS
 from nornir_etcd.plan.gate.question import Objection, Question, main_objection
-from nornir_etcd.plan.gate.voters import needs_downtime
 from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Maybe, Unknown
@@ -147,7 +146,7 @@ def _only_uses(member: MemberState, addresses: frozenset[str]) -> bool:
 
 def lost_api(question: Question) -> Objection | None:
     """Return an objection if no API server would keep answering. Only static Pods on the members' hosts are seen."""
-    if serving_apiservers(question) or (question.accept_downtime and needs_downtime(question)):
+    if serving_apiservers(question) or question.accept_downtime:
         return None
     parts = (question, *question.neighbours)
     members = [member for part in parts for member in part.state.members]

@@ -21,6 +21,18 @@ if TYPE_CHECKING:
 
 SEE_VERIFY = "see `nornir-etcd verify`"
 
+NOT_DONE: dict[Disturbance, str] = {
+    "restart": "not stopped",
+    "offline": "not stopped",
+    "pause": "not paused",
+    "readdress": "not moved to its new address",
+    "wipe": "not stopped",
+    "remove": "not removed",
+    "hand-over": "stays the leader",
+    "take-over": "not made the leader",
+}
+"""The words with which the refusal of each disturbance begins."""
+
 Certainty = Literal["certain", "unclear", "unseen"]
 """The certainty of an objection.
 
@@ -55,13 +67,15 @@ class Question:
         host: the name of the member's host. A member that is removed may have no host in the inventory.
         member_id: the member's ID, if the host's peer URL does not identify the member.
         together: the hosts of other members of the cluster that stop at the same time.
-        accept_downtime: whether the operator accepts a short outage of a cluster that has no spare member.
+        accept_downtime: whether the operator accepts a short outage of etcd, or of the last API server.
         revives: whether the member is started because it is not serving. Only this is allowed without a quorum.
         neighbours: if a machine stops, the same question for each other cluster of the inventory that runs on it.
         planned: the definition that the step writes before the member starts; empty if its files stay as they are.
         trials: the results of the trial starts that `start.starts_to_try` asks for, by host.
         judges_start: whether to check that the member would start again. This is off for a rollback, and while earlier
             steps may still repair the member's files.
+        judges_api: whether to check for the last API server. This is off while planning, because earlier steps may
+            change its endpoints: `apiservers.api_refusal` checks the plan as a whole.
     """
 
     disturbance: Disturbance
@@ -75,6 +89,7 @@ class Question:
     planned: str = field(default="", repr=False)
     trials: Mapping[str, Maybe[TrialResult]] = field(default_factory=dict)
     judges_start: bool = True
+    judges_api: bool = True
 
     @property
     def hosts(self) -> frozenset[str]:

@@ -6,22 +6,12 @@ from dataclasses import replace
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.plan.actions import Action, Disturbance
+from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.gate.dangers import NO_RETURN, objections
-from nornir_etcd.plan.gate.question import Objection, Question
+from nornir_etcd.plan.gate.question import NOT_DONE, Objection, Question
 from nornir_etcd.plan.start.rules import force_new_cluster_fault
 from nornir_etcd.plan.step import Plan, Step
 
-NOT_DONE: dict[Disturbance, str] = {
-    "restart": "not stopped",
-    "offline": "not stopped",
-    "pause": "not paused",
-    "readdress": "not moved to its new address",
-    "wipe": "not stopped",
-    "remove": "not removed",
-    "hand-over": "stays the leader",
-    "take-over": "not made the leader",
-}
 ROLLBACKS = (Action.ROLL_BACK_MEMBER, Action.MOVE_BACK)
 
 
@@ -69,6 +59,7 @@ def ask_gate(questions: Sequence[Question]) -> tuple[Refusal | None, list[str]]:
 
 def foreseen_refusal(question: Question) -> Refusal | None:
     """Return the gate's refusal at planning time, or None. Unchecked dangers are left until the member's turn."""
+    question = replace(question, judges_api=False)
     foreseen = [objection for objection in objections(question) if objection.certainty != "unseen"]
     return _refusal(question, foreseen[0]) if foreseen else None
 

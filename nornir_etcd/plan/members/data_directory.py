@@ -168,7 +168,7 @@ def data_refusals(member: MemberState, state: ClusterState) -> Iterator[Refusal]
 
 def rejoin_remedy(*names: str) -> str:
     """Return the advice on how to rejoin hosts whose data is lost or obsolete."""
-    command = f"nornir-etcd members apply --hosts {','.join(names)} --accept-no-margin --yes"
+    command = f"nornir-etcd members apply --hosts {','.join(names)} --yes"
     return f"run `{command}`: it renames any data there and adds a new member"
 
 

@@ -35,7 +35,9 @@ from nornir_etcd.model.own_urls import (
     own_url_flags,
     peer_urls,
 )
+from nornir_etcd.model.paths import CA, CERTIFICATE, KEY
 from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.plan.apiserver.reliance import etcd_files_in_use
 from nornir_etcd.plan.live import LiveMember
 from nornir_etcd.plan.members.data_directory import MOVE_AWAY, describe_contents, lacks_log, obsolete_data
 from nornir_etcd.plan.mounts import unmounted_data
@@ -267,7 +269,7 @@ def _settle_change(host: MemberState, entry: LiveMember, purpose: Purpose) -> Me
 def _evaluate_leaving(host: MemberState, entry: LiveMember | None, cluster_id: int, differences: Differences) -> None:
     """Add to `differences` what is needed for a host with `etcd_member: absent`."""
     data = host.data
-    has_files = host.has_definition or (not host.paths.foreign and host.host.has(host.paths.etcd))
+    has_files = host.has_definition or _has_unused_certificates(host)
     if entry is not None:
         clears = not isinstance(data, Unknown)
         differences.changes.append(_remove_change(entry, "remove", host.name)._replace(clears=clears))
@@ -289,6 +291,16 @@ def _evaluate_leaving(host: MemberState, entry: LiveMember | None, cluster_id: i
     elif entry is None and (has_files or data.state not in {"absent", "empty"}):
         clear = MembershipChange("clear", "remove", host.name, data.node_id, host.peer_url, votes=False, clears=True)
         differences.changes.append(clear)
+
+
+def _has_unused_certificates(host: MemberState) -> bool:
+    """Whether clearing a host would remove certificate files. Those of its API server stay, and so their folder."""
+    paths = host.paths
+    if paths.foreign:
+        return False
+    used = etcd_files_in_use(host)
+    unused = [f"{paths.etcd}/{name}" for name in (CERTIFICATE, KEY, CA) if name not in used]
+    return any(map(host.host.has, unused)) if used else host.host.has(paths.etcd)
 
 
 def _evaluate_unlisted(entries: Sequence[LiveMember], differences: Differences, given_up: Collection[str]) -> None:

@@ -72,13 +72,12 @@ class Stage(NamedTuple):
 
     @property
     def needs_acknowledgement(self) -> bool:
-        """Whether the operator must confirm this step, because one more failure during it would stop the cluster.
+        """Whether this step gives up a voter that may be serving, and one more failure would then stop the cluster.
 
-        Steps that affect only one host, or that bring a member back, add no risk and need no confirmation.
+        If a member is already down, the margin is lost already, and every step brings it back sooner. A repair has its
+        own confirmation.
         """
-        helps = self.change.kind in {"update", "settle"} and (self.change.healthy is False or self.change.runs)
-        alone = self.action in LOCAL_ACTIONS or self.change.kind == "clear"
-        return self.min_margin.spare == 0 and not alone and not helps
+        return self.min_margin.spare == 0 and self.stops and self.change.purpose != "repair"
 
     @property
     def stops(self) -> bool:

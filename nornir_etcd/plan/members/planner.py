@@ -15,19 +15,20 @@ from nornir_etcd.model.state import ClusterState, is_blind, no_quorum_refusal
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan import corruption, hashes, live
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.endpoints import EndpointOptions, hosts_to_update, plan_endpoint_updates
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.deployment import images, moves, origin, releases, rolling_restart
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.members import data_directory
+from nornir_etcd.plan.members.apiservers import with_endpoint_updates
 from nornir_etcd.plan.members.differences import Differences, MembershipChange, member_differences
-from nornir_etcd.plan.members.order import in_safe_order, stages, steps_of
+from nornir_etcd.plan.members.order import Stage, in_safe_order, stages, steps_of
 from nornir_etcd.plan.mounts import may_be_unmounted
 from nornir_etcd.plan.quorum import login_refusal
 from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves
 from nornir_etcd.unknown import Unknown
 
 REMEDY = "start its members first, see `nornir-etcd verify`"
+PAIR = 2
 LEARNER_FAILED = "the learner did not come up as a voter"
 
 
@@ -85,23 +86,39 @@ def plan_members(desired: DesiredState, state: ClusterState, store: StoreContent
     notes = [f"{state.name}: {note}" for note in (*selected.notes, *live.unknown_health_notes(entries, state))]
     if refusals:
         return Plan(refusals=tuple(dict.fromkeys(refusals)), notes=tuple(notes))
-    narrow = ", ".join(f"{stage.action} on {stage.change.name}" for stage in sequence if stage.needs_acknowledgement)
+    narrow = ", ".join(f"{stage.action} on {stage.change.name}" for stage in _narrow_stages(state, sequence))
     if narrow:
         notes.append(f"{state.name}: needs confirmation: one more failure would stop the cluster during {narrow}")
     first = [wave for wave in (_disarm_steps(state), awaiting) if wave]
     leader = _answering_leader(state, entries)
-    steps = [tuple(steps_of(stage, leader)) for stage in sequence]
-    clients = plan_endpoint_updates(
-        state, hosts_to_update(desired, state), all_members=desired.get(EndpointOptions).all_members
-    )
+    blocks = [tuple((step,) for step in steps_of(stage, leader)) for stage in sequence]
+    marks, blocks = with_endpoint_updates(desired, state, sequence, blocks)
+    preparing += marks
     return Plan(
-        waves=(*first, *preparing, *((step,) for stage in steps for step in stage), *clients),
+        waves=(*first, *preparing, *(wave for block in blocks for wave in block)),
         notes=tuple(notes),
-        again=bool(first or steps),
+        again=bool(first or blocks),
         # A membership change must directly follow an observation.
-        horizon=len(first) + len(preparing) or (len(steps[0]) if steps else None),
+        horizon=len(first) + len(preparing) or (len(blocks[0]) if blocks else None),
         consents=tuple(_consents(state, order, narrow)),
     )
+
+
+def _narrow_stages(state: ClusterState, sequence: Sequence[Stage]) -> Iterator[Stage]:
+    """Yield the stages that the operator must confirm, because one more failure would then stop the cluster.
+
+    Besides those that give up a serving voter, that is growth to two members in all: either can then stop the cluster.
+    """
+    for stage in sequence:
+        is_pair = stage.action is Action.PROMOTE_MEMBER and stage.after.voters == len(state.members) == PAIR
+        if stage.needs_acknowledgement or (is_pair and not _was_member(state, stage.change.name)):
+            yield stage
+
+
+def _was_member(state: ClusterState, host: str) -> bool:
+    data = state.member(host).data
+    is_obsolete = bool(data_directory.obsolete_data(state.member(host), state.cluster_id))
+    return is_obsolete or (not isinstance(data, Unknown) and bool(data.former))
 
 
 def _answering_leader(state: ClusterState, entries: Sequence[live.LiveMember]) -> int:

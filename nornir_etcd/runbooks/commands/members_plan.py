@@ -6,7 +6,7 @@ from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.runbooks.commands.members_apply import members_apply_command
 
 
-def members_plan_command() -> Command:
-    """Return the `Command` that describes `members plan`."""
-    applying = members_apply_command(Removal(), EndpointOptions())
+def members_plan_command(endpoints: EndpointOptions) -> Command:
+    """Return the `Command` that describes `members plan` with these arguments."""
+    applying = members_apply_command(Removal(), endpoints)
     return applying._replace(implies={"dry_run": True}, checks=())

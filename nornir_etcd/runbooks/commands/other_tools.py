@@ -3,9 +3,12 @@
 from nornir_etcd.apply.kubeadm_config import observe_kubeadm_config
 from nornir_etcd.engine.lineage import read_backup_times
 from nornir_etcd.engine.situation import Situation
+from nornir_etcd.model.apiserver import ApiServer
 from nornir_etcd.plan.apiserver.endpoints import hosts_to_update
 from nornir_etcd.plan.apiserver.planner import KubeadmConfig, config_host
+from nornir_etcd.plan.apiserver.reliance import apiserver_on
 from nornir_etcd.plan.data.backup_reason import OwnBackups
+from nornir_etcd.plan.deployment.metrics import changes_metrics
 
 
 def read_backups_if_unmanaged(situation: Situation) -> Situation:
@@ -19,20 +22,19 @@ def read_backups_if_unmanaged(situation: Situation) -> Situation:
     return situation.with_inputs(OwnBackups(read_backup_times(situation.state, situation.run.stores)))
 
 
-def read_kubeadm_servers(situation: Situation) -> Situation:
-    """Read kubeadm's configuration if the API servers' etcd endpoints in it may have to be updated."""
-    cluster = situation.cluster
-    is_kubeadms = cluster.members[0].settings.etcd_preset == "kubeadm"
-    is_requested = situation.desired.get(KubeadmConfig).gets_servers
-    may_change = is_requested or (is_kubeadms and hosts_to_update(situation.desired, situation.state))
-    return read_kubeadm_config(situation) if may_change and cluster.declared and not cluster.managed else situation
-
-
-def read_kubeadm_metrics(situation: Situation) -> Situation:
-    """Read kubeadm's configuration if the address of the metrics is to be written into it."""
-    is_kubeadms = situation.cluster.members[0].settings.etcd_preset == "kubeadm"
-    is_requested = situation.desired.get(KubeadmConfig).gets_metrics
-    return read_kubeadm_config(situation) if is_requested and is_kubeadms and situation.cluster.declared else situation
+def read_kubeadm_if_needed(situation: Situation) -> Situation:
+    """Read kubeadm's configuration if the API servers' endpoints or the metrics' address in it may have to change."""
+    desired = situation.desired
+    state = situation.state
+    config = desired.get(KubeadmConfig)
+    is_kubeadms = state.members[0].settings.etcd_preset == "kubeadm"
+    # kubeadm may also have built the API servers alone, with this cluster as an external etcd.
+    has_apiserver = any(isinstance(apiserver_on(host), ApiServer) for host in state.apiserver_hosts)
+    differs = {member.entry for member in state.members} != set(state.voters)
+    follows = state.member_list is not None and hosts_to_update(desired, state, changes_members=differs)
+    for_servers = (config.gets_servers or follows) and (is_kubeadms or has_apiserver)
+    for_metrics = is_kubeadms and (config.gets_metrics or changes_metrics(desired, state))
+    return read_kubeadm_config(situation) if (for_servers or for_metrics) and situation.cluster.declared else situation
 
 
 def read_kubeadm_config(situation: Situation) -> Situation:

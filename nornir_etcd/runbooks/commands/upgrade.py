@@ -38,7 +38,7 @@ from nornir_etcd.plan.upgrade.planner import (
 from nornir_etcd.plan.upgrade.rehearsal import Rehearsal
 from nornir_etcd.plan.upgrade.tags import with_running_tags
 from nornir_etcd.runbooks.commands.apiservers import offer_all_members
-from nornir_etcd.runbooks.commands.other_tools import read_kubeadm_config
+from nornir_etcd.runbooks.commands.other_tools import read_kubeadm_config, read_kubeadm_if_needed
 
 
 def upgrade_command(
@@ -138,8 +138,12 @@ def read_recent_backups(situation: Situation) -> Situation:
 
 
 def read_kubeadm_version(situation: Situation) -> Situation:
-    """Read kubeadm's configuration if the operator wants the version written into it."""
-    return read_kubeadm_config(situation) if situation.desired.get(KubeadmConfig).gets_version else situation
+    """Read kubeadm's configuration if it may have an image tag, or if the operator wants the version written there."""
+    desired = situation.desired
+    is_kubeadms = situation.cluster.declared and situation.cluster.members[0].settings.etcd_preset == "kubeadm"
+    if desired.get(KubeadmConfig).gets_version or (is_kubeadms and desired.get(Rehearsal).mode != "only"):
+        return read_kubeadm_config(situation)
+    return read_kubeadm_if_needed(situation)
 
 
 def read_v2_store(situation: Situation) -> Situation:

@@ -41,7 +41,9 @@ def _changing_signature(
     hosts: Hosts = None,
     overrides: Overrides = None,
     dry_run: DryRun = None,
-    accept_downtime: Annotated[bool, Option("Allow stopping a cluster of one or two members.")] = False,
+    accept_downtime: Annotated[
+        bool, Option("Allow stopping a cluster of one or two members, or the last API server.")
+    ] = False,
     accept_unknown: Annotated[
         bool, Option("Continue if something cannot be checked, such as an API server, a link or the next start.")
     ] = False,

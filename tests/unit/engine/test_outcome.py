@@ -11,7 +11,7 @@ from nornir_etcd import WholeInventory, move_leader
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.locks.cluster import ClusterLocks
 from nornir_etcd.apply.steps import step_report
-from nornir_etcd.engine import changes, reading
+from nornir_etcd.engine import changes, readiness, reading
 from nornir_etcd.etcd.answers import Alarm
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.step import Plan, Step
@@ -76,7 +76,7 @@ def test_a_round_without_progress_ends_the_run(cycle: int, monkeypatch: pytest.M
         step = Step(f"master-{1 + len(rounds) % cycle}", Action.AWAIT_MEMBER, "it does not answer yet")
         return Plan(((step,),), again=True)
 
-    monkeypatch.setattr(changes, "plan", plan)
+    monkeypatch.setattr(readiness, "plan", plan)
     cluster = run(monkeypatch, deployed(), lambda: rounds.append(None))
     assert (len(rounds), cluster.exit_code) == (cycle, 3)
     (refusal,) = cluster.refused
@@ -94,7 +94,7 @@ def test_a_circle_ends_although_its_details_differ_each_time(monkeypatch: pytest
         step = Step("master-1", Action.AWAIT_MEMBER, f"member {len(rounds)} does not answer", member_id=len(rounds))
         return Plan(((step,),), again=True)
 
-    monkeypatch.setattr(changes, "plan", plan)
+    monkeypatch.setattr(readiness, "plan", plan)
     cluster = run(monkeypatch, deployed(), lambda: rounds.append(None))
     assert (len(rounds), cluster.exit_code) == (2, 3)
     assert "no progress" in cluster.refusals[0]

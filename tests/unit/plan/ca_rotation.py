@@ -15,4 +15,6 @@ ALL = RotationOptions(clients_trust_new=True, clients_use_new=True)
 
 
 def next_plan(world: World, said: RotationOptions = ALL) -> Plan:
-    return world.plan(command=command_of("certs_rotate_ca", **said._asdict()), accept_downtime=len(world.nodes) == 1)
+    apiservers = [node for node in world.nodes.values() if node.apiserver is not None]
+    has_only_one = 1 in (len(world.nodes), len(apiservers))
+    return world.plan(command=command_of("certs_rotate_ca", **said._asdict()), accept_downtime=has_only_one)

@@ -60,7 +60,7 @@ def test_a_member_that_a_live_cluster_knows_is_not_started_without_its_data(
             "/var/lib/etcd",
             "master-2 (",
             "old ID",
-            "`nornir-etcd members apply --hosts master-2 --accept",
+            "`nornir-etcd members apply --hosts master-2 --yes",
         )
         in refusals
     )

@@ -12,7 +12,7 @@ from nornir_etcd.model.apiserver import parse_apiserver
 from nornir_etcd.model.machine import Boot, OtherEtcd, OtherMember, Starter
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.plan.certificates.issue import leaf_request
-from nornir_etcd.plan.gate import links, machine, start, voters
+from nornir_etcd.plan.gate import apiservers, links, machine, start, voters
 from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.mentions import Mentions
@@ -270,18 +270,18 @@ SITUATIONS = {
         None, lambda world: _all_use(world, overrides="https://192.0.2.11:2379;https://192.0.2.12:2379"), ""
     ),
     "an override has only it": Situation(
-        machine.lost_api,
+        apiservers.last_apiserver,
         lambda world: _all_use(world, overrides="https://192.0.2.12:2379"),
-        "machine",
-        Mentions("no API server"),
+        "machine restart offline pause readdress wipe remove",
+        Mentions("API server", without=["`nornir-etcd apiservers`"]),
     ),
     "an override has only another etcd on its machine": Situation(
-        machine.lost_api,
+        apiservers.last_apiserver,
         lambda world: with_host(
             _all_use(world, overrides="https://192.0.2.12:2383"), LEADER, addresses=frozenset({"192.0.2.12"})
         ),
         "machine",
         Mentions("no API server"),
     ),
-    "the API answers 401": Situation(machine.lost_api, _unclear_api, "machine", Mentions("HTTP 401")),
+    "the API answers 401": Situation(apiservers.last_apiserver, _unclear_api, "machine", Mentions("HTTP 401")),
 }

@@ -14,6 +14,7 @@ from nornir_etcd.apply.turns import run_to_end
 from nornir_etcd.engine.context import never_interrupted
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.gate.apiservers import api_refusal
 from nornir_etcd.plan.gate.dangers import DANGERS
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.gate.steps import gate_plan
@@ -113,6 +114,9 @@ def test_a_plan_is_refused_as_a_whole_for_the_same_dangers(name: str) -> None:
     for action in DISTURBING:
         step = step_of(action)
         planned = gate_plan(Plan(((step,),)), cluster_state(world.cluster, seen), world.expected, accept_downtime=False)
+        desired = desired_by(DEPLOY, world.cluster, world.expected, world.names, NOW)
+        if stops_api := api_refusal(planned, desired, cluster_state(world.cluster, seen)):
+            planned = Plan(refusals=(stops_api,))
         line = "" if name == "their link cannot be seen" else refusal(step, world, seen)  # read again at its turn
         assert (as_lines(planned.refusals), planned.steps) == (((line,), ()) if line else ((), (step,)))
 

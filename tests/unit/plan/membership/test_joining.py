@@ -311,7 +311,7 @@ def test_a_former_member_comes_back_only_by_members_apply_and_its_data_are_kept(
     data = world[5].data = DataDirectory("member", 0x77, world.cluster_id, ("member",))
     refused = run(world, None, DEPLOY)
     assert (refused.how, world[5].data) == ("refused", data)
-    assert "run `nornir-etcd members apply --hosts master-5 --accept-no-margin --yes`" in refused.why
+    assert "run `nornir-etcd members apply --hosts master-5 --yes`" in refused.why
     assert through(world, (), MEMBERS) == End("done")
     assert world.aside == [("master-5", data)]
     assert_there(world, MEMBERS)

@@ -156,7 +156,7 @@ def test_one_grows_to_three_one_learner_after_the_other() -> None:
     hosts = [host(1), host(2, EMPTY), host(3, GUARD)]
     assert told(hosts, [entry(1)]) == [*join("m2", "add", 1), *join("m3", "add", 2)]
     _, steps = sequence(hosts, [entry(1)])
-    assert [step.needs_acknowledgement for step in steps] == [True, False, True, True, False, False]
+    assert not any(step.needs_acknowledgement for step in steps)
     assert steps[2].min_margin == Margin(2, 2)
 
 
@@ -178,7 +178,7 @@ def test_a_dead_member_goes_before_its_replacement_comes() -> None:
     hosts = [host(1), host(2), host(4, EMPTY)]
     entries = [entry(1), entry(2), entry(3, healthy=False)]
     assert told(hosts, entries, gone(3)) == [("remove", "remove-member", "m3", 2, 2), *join("m4", "add", 2)]
-    assert all(step.needs_acknowledgement for step in sequence(hosts, entries, gone(3))[1][:2])
+    assert not any(step.needs_acknowledgement for step in sequence(hosts, entries, gone(3))[1])
 
 
 @pytest.mark.parametrize("healthy", [True, None])

@@ -95,17 +95,11 @@ def test_hosts_that_are_new_join_one_after_the_other() -> None:
     assert not any(step.disruptive for step in planned.steps)
 
 
-def test_a_state_without_margin_is_named() -> None:
-    world = grown(2, 3)
-    (note,) = plan(world).notes
-    assert note == Mentions(
-        "example",
-        "confirmation",
-        "add-learner on master-2, promote-member on master-2, add-learner on master-3",
-        without=["promote-member on master-3", "master-1"],
-    )
-    (consent,) = plan(world).consents
-    assert (consent.kind, consent.subject) == ("no-margin", "example")
+def test_growth_needs_a_confirmation_only_if_it_ends_with_two_members() -> None:
+    assert (plan(grown(2, 3)).consents, plan(grown(3)).consents) == ((), ())
+    planned = plan(grown(2, size=2))
+    assert planned.notes == (Mentions("example", "confirmation", "promote-member on master-2", without=["master-1"]),)
+    assert [(consent.kind, consent.subject) for consent in planned.consents] == [("no-margin", "example")]
 
 
 @pytest.mark.parametrize("answer", [None, REFUSES, SILENT, EndpointObservation(client_port=True)])
@@ -153,7 +147,7 @@ def test_a_member_that_lost_its_data_is_repaired() -> None:
     planned = plan(world)
     assert told(planned) == [("master-3", "set-data-aside"), ("master-3", "remove-member"), *join("master-3")]
     assert planned.steps[0].reason.startswith("repair (member ")
-    assert [consent.kind for consent in planned.consents] == ["no-margin", "repair"]
+    assert [consent.kind for consent in planned.consents] == ["repair"]
 
 
 def test_a_host_of_the_inventory_that_cannot_be_read_blocks_no_other() -> None:
@@ -316,8 +310,8 @@ def test_a_member_with_other_data_than_a_majority_is_repaired_when_that_is_agree
     ]
     assert planned.steps[1].disruptive
     assert planned.steps[1].margin == str(Margin(2, 3))
-    (narrow, repair) = planned.consents
-    assert (narrow.kind, repair.kind, repair.subject) == ("no-margin", "repair", "master-3")
+    (repair,) = planned.consents
+    assert (repair.kind, repair.subject) == ("repair", "master-3")
     assert "is corrupt (its hash (00000bad)" in repair.text
     assert planned.steps[1].reason == Mentions("corrupt", "hash")
 
@@ -454,7 +448,7 @@ def test_a_member_that_never_started_and_lost_its_directory_is_repaired_as_deplo
     world[3].published = False
     if not manifest:
         world[3].manifest = None
-    assert "run `nornir-etcd members apply --hosts master-3 --accept-no-margin --yes`" in world.refusals()
+    assert "run `nornir-etcd members apply --hosts master-3 --yes`" in world.refusals()
     assert "promote-member" in [action for _, action in told(plan(world))]
 
 
@@ -463,7 +457,7 @@ def test_a_member_whose_data_was_deleted_while_it_ran_is_repaired_as_deploy_advi
     world = deployed()
     world[3].data = DataDirectory("other", content=("member", "member/snap"))
     world[3].up = False
-    assert "run `nornir-etcd members apply --hosts master-3 --accept-no-margin --yes`" in world.refusals()
+    assert "run `nornir-etcd members apply --hosts master-3 --yes`" in world.refusals()
     assert told(plan(world))[:2] == [("master-3", "set-data-aside"), ("master-3", "remove-member")]
     world[3].data = DataDirectory("other", content=("member", "member/snap", "notes"))
     assert plan(world).refusals
