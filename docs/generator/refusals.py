@@ -59,6 +59,7 @@ CODES: Final = {
     "Confirmations": {
         "confirm.downtime": "etcd would be down for a while. Confirm with `--accept-downtime`.",
         "confirm.empty": "A cluster that has backups would start empty. Confirm with `--accept-empty`.",
+        "confirm.loss": "Restored data would be missing or unusable. Follow the steps, or pass `--accept-loss`.",
         "confirm.no_margin": "One more failure would stop the cluster. Confirm with `--accept-no-margin`.",
         "confirm.repair": "A member would lose its data and join again. Confirm with `--yes`.",
         "confirm.restore": "Data would be replaced, or objects created. Confirm with `--confirm CLUSTER`.",

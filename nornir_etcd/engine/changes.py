@@ -159,6 +159,8 @@ class ChangeRunner:
         for consent in planned.consents if planned.steps else ():
             if (consent.kind, consent.subject) in self.confirmed:
                 continue
+            if consent.kind == "restore" and refusals:  # Typing the cluster's name would be in vain.
+                continue
             if refusal := run.options.confirmations.refusal(consent):
                 refusals.append(refusal)
             else:

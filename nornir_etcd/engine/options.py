@@ -30,6 +30,7 @@ class Confirmations(NamedTuple):
         confirm: name of the cluster whose data may be replaced, or a function that asks for it.
         offer: a function that asks whether to point the API servers at all members before their own member restarts.
         accept_empty: allow starting an empty cluster although it has backups.
+        accept_loss: allow a restore after which a part of the backed-up data is missing or unusable.
     """
 
     accept_no_margin: bool = False
@@ -38,6 +39,7 @@ class Confirmations(NamedTuple):
     confirm: str | Callable[[str], str] | None = None
     offer: Callable[[str], bool] | None = None
     accept_empty: bool = False
+    accept_loss: bool = False
 
     def refusal(self, consent: Consent) -> Refusal | None:
         """Ask the operator for a confirmation if necessary. Return None if it is given, or else the refusal."""
@@ -54,6 +56,8 @@ class Confirmations(NamedTuple):
                 f"{problem}: {consent.text}",
                 remedy=f"to confirm, pass the cluster's name ({consent.subject}) with {argument('confirm')}",
             )
+        if consent.kind == "loss":  # No question is asked, because the steps that avoid the loss need to be read first.
+            return None if self.accept_loss else _loss_refusal(consent)
         option = {"no-margin": "accept_no_margin", "repair": "repair", "empty": "accept_empty"}[consent.kind]
         if getattr(self, option) or (consent.kind != "no-margin" and self.ask is not None and self.ask(text)):
             return None
@@ -65,9 +69,15 @@ class Confirmations(NamedTuple):
                 remedy=f"to start empty, pass {argument(option, '=True')}",
             )
         remedy = f"pass {argument(option, '=True')} to confirm"
-        if consent.kind == "repair":
-            return Refusal("confirm.repair", consent.subject, consent.text, remedy=remedy)
-        return Refusal("confirm.no_margin", consent.subject, consent.text, remedy=remedy)
+        code = "confirm.repair" if consent.kind == "repair" else "confirm.no_margin"
+        return Refusal(code, consent.subject, consent.text, remedy=remedy)
+
+
+def _loss_refusal(consent: Consent) -> Refusal:
+    remedy = f"to restore with this loss, pass {argument('accept_loss', '=True')}"
+    if consent.remedy:
+        remedy = f"{consent.remedy}; then run the command again; {remedy}"
+    return Refusal("confirm.loss", consent.subject, consent.text, remedy=remedy)
 
 
 class FindingFilter(NamedTuple):

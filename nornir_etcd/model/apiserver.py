@@ -25,6 +25,7 @@ SECURE_PORT = 6443
 _ETCD_FILE_FLAGS = ("etcd-cafile", "etcd-certfile", "etcd-keyfile")
 _KUBELET_CLIENT = ("kubelet-client-certificate", "kubelet-client-key")
 _OTHER_FLAGS = ("etcd-servers", "etcd-servers-overrides", "bind-address", "secure-port", "encryption-provider-config")
+_TOKEN_KEYS = "service-account-key-file"  # noqa: S105 - the name of a flag
 _RELOAD = "--encryption-provider-config-automatic-reload"
 WILDCARD_ADDRESSES = {"", "0.0.0.0", "::"}  # noqa: S104 - what a manifest may say; nothing is bound here
 
@@ -44,6 +45,7 @@ class ApiServer(NamedTuple):
     kubelet_client: tuple[str, str] = ("", "")  # the host paths of the client certificate and key for kubelets
     etcd_prefix: str = "/registry"  # the prefix of all keys in etcd, with a leading slash and no trailing slash
     reloads_encryption: bool = False  # whether the API server reloads `encryption_config` when the file changes
+    token_key_files: tuple[str, ...] = ()  # the host paths of the keys that check tokens; empty for other files
 
     @property
     def etcd_lists(self) -> tuple[tuple[str, ...], ...]:
@@ -64,7 +66,8 @@ def parse_apiserver(text: str) -> ApiServer:
     manifest = parse_pod(text)
     apiserver = find_container(manifest, CONTAINER)
     words = command_and_args(apiserver)
-    flags = find_flags(words, (*_ETCD_FILE_FLAGS, *_KUBELET_CLIENT, *_OTHER_FLAGS, "etcd-prefix"), CONTAINER)
+    names = (*_ETCD_FILE_FLAGS, *_KUBELET_CLIENT, *_OTHER_FLAGS, _TOKEN_KEYS, "etcd-prefix")
+    flags = find_flags(words, names, CONTAINER)
     last = {name: occurrences[-1].value if occurrences else "" for name, occurrences in flags.items()}
     # The flag may occur several times: pflag's StringSlice combines the lists.
     servers = ",".join(flag.value for flag in flags["etcd-servers"])
@@ -88,6 +91,7 @@ def parse_apiserver(text: str) -> ApiServer:
         kubelet_client=(certificate, key),
         etcd_prefix=posixpath.normpath("/" + prefix.lstrip("/")),
         reloads_encryption=_reloads_encryption(words),
+        token_key_files=tuple(to_host_path(mounts, flag.value) for flag in flags[_TOKEN_KEYS]),
     )
 
 

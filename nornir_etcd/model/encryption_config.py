@@ -4,7 +4,9 @@ The rules are those of getTransformerOverridesAndKMSProbes and transformerFromOv
 (pkg/server/options/encryptionconfig/config.go).
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+import hashlib
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import islice
 from typing import Any, NamedTuple
 
@@ -79,8 +81,13 @@ def key_label(encryption: Encryption) -> str:
 
 def keys_for(config: EncryptionConfig, resource: str) -> tuple[EncryptionKey, ...]:
     """Return the keys that decrypt a resource, given with its group. The first key also encrypts new values."""
+    return config.get(entry_for(config, resource)) or (EncryptionKey(),)
+
+
+def entry_for(config: EncryptionConfig, resource: str) -> str:
+    """Return the name or wildcard under which a configuration has the keys of a resource; empty if it has none."""
     group = resource.partition(".")[2]
-    return config.get(resource) or config.get(f"*.{group}".rstrip(".")) or config.get("*.*") or (EncryptionKey(),)
+    return next((name for name in (resource, f"*.{group}".rstrip("."), "*.*") if config.get(name)), "")
 
 
 def parse_config(outline: str, fingerprints: Sequence[str]) -> EncryptionConfig:
@@ -93,10 +100,28 @@ def parse_config(outline: str, fingerprints: Sequence[str]) -> EncryptionConfig:
     Raises:
         ValueError: the text is no EncryptionConfiguration, or has too many keys. The message never quotes the file.
     """
+    return _parse(outline, lambda index: fingerprints[int(index)])
+
+
+def parse_config_file(text: str) -> tuple[EncryptionConfig, dict[str, str]]:
+    """Parse a file that has its secrets, like `parse_config`. Also return the secrets by fingerprint."""
+    secrets = {}
+
+    def fingerprint(secret: str) -> str:
+        digest = hashlib.sha256(re.sub(r"[\s=]", "", secret).encode(errors="replace")).hexdigest()
+        secrets[digest] = secret
+        return digest
+
+    if len(text) > MAX_BYTES:
+        raise ValueError(f"it has more than the limit of {MAX_BYTES // 1024} KiB")
+    return _parse(text, fingerprint), secrets
+
+
+def _parse(text: str, fingerprint: Callable[[str], str]) -> EncryptionConfig:
     try:
-        # JSON may have tabs.
-        document = yaml.load(outline.expandtabs(1), Loader=_Loader)  # noqa: S506 - it only makes texts
-        pairs = list(islice(_resources_and_keys(document, fingerprints), MAX_KEYS + 1))
+        # JSON may have tabs. Like the API server, this reads only the first document.
+        document = next(yaml.load_all(text.expandtabs(1), Loader=_Loader), None)
+        pairs = list(islice(_resources_and_keys(document, fingerprint), MAX_KEYS + 1))
     except YAML_ERRORS:
         raise ValueError("it is not an EncryptionConfiguration") from None
     if len(pairs) > MAX_KEYS:
@@ -107,11 +132,11 @@ def parse_config(outline: str, fingerprints: Sequence[str]) -> EncryptionConfig:
     return {resource: tuple(keys) for resource, keys in config.items()}
 
 
-def _resources_and_keys(document: Any, fingerprints: Sequence[str]) -> Iterator[tuple[str, EncryptionKey]]:
+def _resources_and_keys(document: Any, fingerprint: Callable[[str], str]) -> Iterator[tuple[str, EncryptionKey]]:
     for entry in _require_list(document["resources"]):
         for resource in _require_list(entry["resources"]):
             for provider in _require_list(entry["providers"]):
-                yield from ((resource.rstrip("."), key) for key in _keys(provider, fingerprints))
+                yield from ((resource.rstrip("."), key) for key in _keys(provider, fingerprint))
 
 
 def _require_string(value: Any) -> str:
@@ -127,7 +152,7 @@ def _require_list(value: Any) -> list[Any]:
     return value
 
 
-def _keys(provider: Any, fingerprints: Sequence[str]) -> Iterator[EncryptionKey]:
+def _keys(provider: Any, fingerprint: Callable[[str], str]) -> Iterator[EncryptionKey]:
     ((kind, options),) = ((kind, options) for kind, options in provider.items() if isinstance(options, dict))
     if kind == IDENTITY:
         yield EncryptionKey()
@@ -135,7 +160,7 @@ def _keys(provider: Any, fingerprints: Sequence[str]) -> Iterator[EncryptionKey]
         yield EncryptionKey(KMS, _require_string(options["name"]))
     elif kind in _PROVIDERS_WITH_KEYS:
         yield from (
-            EncryptionKey(kind, _require_string(key["name"]), fingerprints[int(key["secret"])])
+            EncryptionKey(kind, _require_string(key["name"]), fingerprint(_require_string(key["secret"])))
             for key in _require_list(options["keys"])
         )
     else:

@@ -36,6 +36,9 @@ def restore(
     ] = None,
     from_cluster: Annotated[str | None, Option("Restore a backup of another cluster.", "CLUSTER", "--from")] = None,
     abort: Annotated[bool, Option("Call off an unfinished restore: start the old members on their old data.")] = False,
+    accept_loss: Annotated[
+        bool, Option("Restore even if a part of the data would be missing or unusable, such as Secrets without a key.")
+    ] = False,
     confirm: Confirm = None,
     events: EventListener = None,
 ) -> "Report":
@@ -45,6 +48,9 @@ def restore(
     members, exchanges the data, starts the members and compares them with the backup before the API servers start
     again. The current data is kept. If the restore fails before a client has written, it is put back. Also works on new
     hosts. A restore always covers all members of a cluster, even with --hosts.
+
+    If the control plane was built again, its API servers get the keys from the backup that they lack, and the workspace
+    gets the new CA of etcd. No CA or key on a host is replaced.
 
     An unfinished restore is continued, unless you name other data. --abort calls it off, until the restored members
     have started.

@@ -150,7 +150,7 @@ def _replace(node: yaml.Node, text: str) -> Edit:
     return Edit(start, end, text if start < end else f" {text}")  # an empty value directly follows its colon
 
 
-def append_mapping(text: str, sequence: yaml.SequenceNode, entries: dict[str, str]) -> Edit:
+def append_mapping(text: str, sequence: yaml.SequenceNode, entries: dict[str, Any]) -> Edit:
     """Return the edit that adds a mapping to the end of a list."""
     if not sequence.value:
         return replace_value(text, sequence, [entries])

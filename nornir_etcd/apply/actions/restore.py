@@ -8,19 +8,25 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.actions.deployment import start_member
 from nornir_etcd.apply.actions.work import StepWork, carries_out
+from nornir_etcd.apply.apiserver.keys import add_keys
 from nornir_etcd.apply.data import recovery, restore
 from nornir_etcd.apply.data.backup import save_backup
+from nornir_etcd.apply.data.restore_ca import adopt_ca
 from nornir_etcd.apply.data.restore_data import restore_cas, restore_snapshot
 from nornir_etcd.apply.data.unpacked import UnpackedData
 from nornir_etcd.apply.deployment.await_member import await_member
+from nornir_etcd.apply.kubeadm_config import update_kubeadm_encryption
 from nornir_etcd.apply.members.keep_urls import keep_urls
-from nornir_etcd.exceptions import StepFailed
+from nornir_etcd.etcd_client.route import disconnect
+from nornir_etcd.exceptions import CommandFailed, CommandMissing, StepFailed, one_line
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state, initial_cluster
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.backup import BackupOptions
 from nornir_etcd.plan.data.exchange import UnmovedHosts
+from nornir_etcd.signers.store import store_of
 
 LEADER_STOP_DELAY_SECONDS = 1.0
 """Seconds by which the leader stops after its followers. This only saves time: any order is safe.
@@ -72,6 +78,26 @@ def _fetch_backup(work: StepWork) -> None:
 def _restore_cas(work: StepWork) -> None:
     """Put the CAs of the fetched backup into the controller's folder."""
     restore_cas(work.cluster, work.desired.get(UnpackedData).controller_files)
+
+
+@carries_out(
+    Action.ADOPT_CA,
+    needs="another tool has built the cluster, and all its hosts have a CA for etcd that the controller lacks",
+    proof="the members accept the controller when the next steps are planned",
+    undo="move the files back from the folder former-TIME in the controller's folder",
+)
+def _adopt_ca(task: Task, work: StepWork) -> Result:
+    """Put the CA of the host's etcd and a client certificate into the controller's folder. No host is changed.
+
+    The CA's key is copied only if the controller had that of the former CA.
+    """
+    stored = store_of(work.cluster).read()
+    had_key = stored.ca.key is not None if stored.known else work.restoration.has_ca_key
+    adopted = adopt_ca(task, work.cluster, work.member, copies_key=had_key)
+    work.outcome.notes = tuple(filter(None, [adopted.result]))
+    for host in work.hosts.values():
+        disconnect(host)
+    return adopted
 
 
 @carries_out(
@@ -164,6 +190,18 @@ def _compare_data(task: Task, work: StepWork) -> Result:
 
 
 @carries_out(
+    Action.ADD_KEYS,
+    needs="the API server is stopped, and the backup has keys that it lacks",
+    proof="the files have all their former keys, and the new ones behind them",
+    undo="remove the added keys from the end of these files, and restart the API server",
+)
+def _add_keys(task: Task, work: StepWork) -> Result:
+    """Give the host's API server the backup's keys that decrypt the restored data, and those that check its tokens."""
+    saved = work.desired.get(UnpackedData).saved_keys(layout(work.cluster.members[0].settings))
+    return add_keys(task, work.cluster, work.restoration.key_additions[task.host.name], saved)
+
+
+@carries_out(
     Action.START_APISERVER,
     needs="every member has the data of the backup",
     proof="a new container runs, and reports that it is ready, if it can be asked",
@@ -172,6 +210,23 @@ def _compare_data(task: Task, work: StepWork) -> Result:
 def _start_apiserver(task: Task, work: StepWork) -> Result:
     """Start the host's API server again."""
     return restore.start_apiserver(task, work.cluster)
+
+
+@carries_out(
+    Action.UPDATE_KUBEADM_KEYS,
+    needs="the API servers use the EncryptionConfiguration that a restore has written",
+    proof="the API server has accepted the ConfigMap; otherwise a note says what to set",
+    undo="change encryption-provider-config in apiServer.extraArgs in the ConfigMap kubeadm-config",
+)
+def _update_kubeadm_keys(task: Task, work: StepWork) -> Result:
+    """Name the API servers' EncryptionConfiguration in the ConfigMap kubeadm-config, so that upgrades keep its flag."""
+    path = work.restoration.kubeadm_key_file
+    try:
+        return update_kubeadm_encryption(task, work.cluster, path)
+    except (CommandFailed, CommandMissing, StepFailed) as error:  # It must not keep the restore from finishing.
+        remedy = f"before `kubeadm upgrade`, set encryption-provider-config to {path} in its apiServer.extraArgs"
+        work.outcome.notes = (f"the ConfigMap kubeadm-config was not updated ({one_line(error)}): {remedy}",)
+        return Result(task.host)
 
 
 @carries_out(

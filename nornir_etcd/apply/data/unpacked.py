@@ -1,9 +1,10 @@
 """Holds the data of a restore on the controller, so that it is read and verified only once.
 
-The database is in an unnamed file, and the CAs are in memory. So no decrypted copy remains, however the run ends.
+The database is in an unnamed file, and all keys are in memory. So no decrypted copy remains, however the run ends.
 """
 
 import os
+import re
 import shutil
 import tempfile
 from collections.abc import Callable, Iterator
@@ -20,9 +21,13 @@ from nornir_etcd.backups.snapshot import Snapshot, file_status, open_snapshot
 from nornir_etcd.backups.store import backup_store
 from nornir_etcd.backups.stream import CHUNK_BYTES, USABLE_PERCENT
 from nornir_etcd.backups.unpack import Write
+from nornir_etcd.deployment.files.pod import MAX_FILE_BYTES
 from nornir_etcd.etcd.database import file_reader, read_meta
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.backup_manifest import CONTROLLER, DATABASE, BackupManifest, File
+from nornir_etcd.model.key_files import SavedKeys, saved_keys
+from nornir_etcd.model.paths import Layout
+from nornir_etcd.pki.store_content import CA_CERTIFICATES, CA_KEYS
 from nornir_etcd.report.figures import size as size_text
 from nornir_etcd.settings import Settings
 
@@ -74,17 +79,35 @@ class UnpackedData:
     Attributes:
         database: the database.
         controller_files: the backup's files for the controller's certificate folder, by their path in that folder.
+        host_files: the backup's files from the hosts, by host and path.
     """
 
     def __init__(self) -> None:
         self.database: SnapshotUpload | None = None
         self.controller_files: dict[str, bytearray] = {}
+        self.host_files: dict[str, dict[str, bytearray]] = {}
         self._opened = ExitStack()
+
+    @property
+    def ca_certificates(self) -> tuple[bytes, ...]:
+        """The certificates of the controller's CAs in the backup."""
+        return tuple(bytes(pem) for name, pem in self.controller_files.items() if Path(name).name in CA_CERTIFICATES)
+
+    @property
+    def has_ca_key(self) -> bool:
+        """Whether the backup shows that the controller had the key of a CA."""
+        return any(Path(name).name in CA_KEYS for name in self.controller_files)
+
+    def saved_keys(self, paths: Layout) -> SavedKeys:
+        """Return the API servers' keys in the backup. `paths` says where their hosts had the manifest and the CA."""
+        files = {host: {path: bytes(text) for path, text in own.items()} for host, own in self.host_files.items()}
+        return saved_keys(files, paths)
 
     def close(self) -> None:
         """Release the data and its space."""
         self.database = None
         self.controller_files = {}
+        self.host_files = {}
         self._opened.close()
 
     def read_file(
@@ -123,6 +146,7 @@ class UnpackedData:
         with file_errors(folder):
             file = self._opened.enter_context(tempfile.TemporaryFile(dir=folder, buffering=0))  # noqa: SIM115 - see close
         controller_files: dict[str, bytearray] = {}
+        host_files: dict[str, dict[str, bytearray]] = {}
 
         @contextmanager
         def create_file(name: str) -> Iterator[Write]:
@@ -131,6 +155,8 @@ class UnpackedData:
                     yield file_errors(folder)(buffered.write)
             elif name.startswith(f"{CONTROLLER}/"):
                 yield controller_files.setdefault(name.removeprefix(f"{CONTROLLER}/"), bytearray()).extend
+            elif parts := re.fullmatch("hosts/([^/]+)(/.+)", name):
+                yield partial(_keep_start, host_files.setdefault(parts[1], {}).setdefault(parts[2], bytearray()))
             else:
                 yield len
 
@@ -143,7 +169,13 @@ class UnpackedData:
         snapshot = Snapshot(file, f"backup {manifest.backup.id}", path, entry.size, is_big_endian)
         self.database = SnapshotUpload.of(snapshot, entry.sha256)
         self.controller_files = controller_files
+        self.host_files = host_files
         return self.database
+
+
+def _keep_start(content: bytearray, chunk: bytes) -> None:
+    """Append to a file in memory until it is too large to be parsed, so that a forged file cannot fill the memory."""
+    content.extend(chunk[: max(0, MAX_FILE_BYTES + 1 - len(content))])
 
 
 def database_entry(manifest: BackupManifest) -> File:

@@ -71,6 +71,12 @@ def unfinished_replacement(state: ClusterState) -> Replacement | None:
     return Replacement(token, tuple(hosts), names, has_writes, may_serve, is_called_off)
 
 
+def is_continued(state: ClusterState, token: str) -> bool:
+    """Whether a restore with this token continues an unfinished one, which the operator has confirmed."""
+    replacement = unfinished_replacement(state)
+    return replacement is not None and replacement.token == token
+
+
 def _current_token(state: ClusterState) -> str:
     """Return the token of the newest restore or recovery, if the hosts have those of several.
 

@@ -4,8 +4,10 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from nornir_etcd.model.backup_manifest import BackupManifest
+from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.lineage import BackupHistory
 from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.plan.data.key_additions import KeyAdditions
 from nornir_etcd.unknown import Maybe
 
 REVISION_BUMP = 1_000_000_000
@@ -50,7 +52,14 @@ class Restoration(NamedTuple):
         compressed_size: about how many bytes the database has with zstd.
         newest: the highest revision in the cluster's backups. The cluster may have continued from an earlier restore.
         checksum: whether the file ends with its SHA-256. The database of a data directory does not.
-        key_warnings: warnings about encryption keys that the data needs and that API servers lack, or may lack.
+        cas: the certificates of the CAs that were unpacked from the backup for the controller.
+        has_ca_key: whether the key of a CA was unpacked with them.
+        key_additions: the keys of the backup that API servers get, by host.
+        key_refusals: why the files for these keys cannot be written.
+        kubeadm_key_file: the EncryptionConfiguration that a restore has given all API servers of kubeadm, or will give
+            them; empty if they have none, or their own.
+        losses: what would certainly be missing or unusable after the restore, with any steps that avoid it.
+        key_warnings: warnings about keys that the data needs and that API servers may lack.
         uncounted: why it is unknown which encryption keys the data needs; empty if that is known.
         history: the cluster's backups and starts, which relate its data to this backup; unknown if they cannot.
         targets: the hosts that could be read, by name.
@@ -65,6 +74,12 @@ class Restoration(NamedTuple):
     compressed_size: int = 0
     newest: int = 0
     checksum: bool = True
+    cas: tuple[bytes, ...] = ()
+    has_ca_key: bool = False
+    key_additions: Mapping[str, KeyAdditions] = {}
+    key_refusals: tuple[Refusal, ...] = ()
+    kubeadm_key_file: str = ""
+    losses: tuple[Fault, ...] = ()
     key_warnings: tuple[str, ...] = ()
     uncounted: str = ""
     history: Maybe[BackupHistory] = BackupHistory()

@@ -13,16 +13,17 @@ from nornir_etcd.etcd.flags import REQUEST_BYTES
 from nornir_etcd.etcd.numbers import quota_in
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import argument
-from nornir_etcd.model.backup_manifest import CONTROLLER
 from nornir_etcd.model.host_paths import host_flags
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, restored_cluster_id
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.certificates.existing import CertificatePlan
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data import exchange, progress
 from nornir_etcd.plan.data.restoration import REVISION_BUMP, Restoration
+from nornir_etcd.plan.data.restore_ca import ca_step
 from nornir_etcd.plan.data.restore_notes import consequence, notes_beforehand
 from nornir_etcd.plan.data.restore_transfer import space_refusals, transfer_notes
 from nornir_etcd.plan.data.space import expected_quota
@@ -107,10 +108,10 @@ def plan_restore(desired: DesiredState, state: ClusterState, store: StoreContent
     may_be_older = desired.names_version or is_older or progress.interrupted_hosts(state)
     if not may_be_older and (newer := releases.downgrade_refusal(state)):
         return Plan(refusals=(newer,))
-    certificates = plan_certificates(desired, state, store)
-    files = manifest.files if manifest else ()
-    lost_cas = not store.known and any(file.name.startswith(f"{CONTROLLER}/") for file in files)
-    if lost_cas:  # The backup contains the cluster's CAs, so the next plan will have them.
+    new_ca = ca_step(state, store, restoration)
+    is_adopted = new_ca is not None and new_ca.action is Action.ADOPT_CA
+    certificates = CertificatePlan() if is_adopted else plan_certificates(desired, state, store)
+    if new_ca:  # The next plan will have the cluster's CAs.
         issue = tuple(step for step in certificates.issue if step.action not in {Action.MAKE_CA, Action.MAKE_ETCD_CA})
         certificates = certificates._replace(issue=issue, refusals=())
     if refusals := (*certificates.refusals, *ansible_role.role_refusals(state)):
@@ -119,7 +120,7 @@ def plan_restore(desired: DesiredState, state: ClusterState, store: StoreContent
         certificates.issue, [images.pull_steps(state, desired.scope), *certificates.copy_waves(state)]
     )
     planned = _plan_data(desired, state, restoration, before)
-    return _with_cas(planned) if lost_cas and planned.steps else planned
+    return _with_cas(planned, new_ca) if new_ca and planned.steps else planned
 
 
 def _plan_data(desired: DesiredState, state: ClusterState, restoration: Restoration, before: Waves) -> Plan:
@@ -143,7 +144,15 @@ def _plan_data(desired: DesiredState, state: ClusterState, restoration: Restorat
     swapping = _swap_data_waves(state, restoration, before, replaced, lacking) if replaced else before
     waves = (*swapping, *_finishing_waves(state, restoration, members, stops_clients=bool(replaced)))
     consent = Consent("restore", state.name, consequence(desired, state, restoration), notes)
-    return Plan(tuple(filter(None, waves)), notes=notes, consents=(consent,))
+    return Plan(tuple(filter(None, waves)), notes=notes, consents=(*_loss_consents(state, restoration), consent))
+
+
+def _loss_consents(state: ClusterState, restoration: Restoration) -> Iterator[Consent]:
+    """Yield one consent for all losses, unless the restore has begun: etcd may be down until it continues."""
+    if restoration.losses and not progress.is_continued(state, restoration.token):
+        text = "; ".join(loss.reason for loss in restoration.losses)
+        remedies = dict.fromkeys(loss.remedy for loss in restoration.losses if loss.remedy)
+        yield Consent("loss", state.name, text, remedy="; ".join(remedies))
 
 
 def _finishing_waves(
@@ -170,18 +179,28 @@ def _finishing_waves(
         steps(restored, Action.COMPARE_DATA, comparison),
     )
     hosts = exchange.readable_hosts(state)
+    keys = restoration.key_additions
     return (
         *(start if stops_clients or not _is_verified(restored) else ()),
+        # No key is added before this point, so a restore that is called off or rolled back leaves none behind.
+        tuple(
+            Step(member.name, Action.ADD_KEYS, f"to add {keys[member.name].text}")
+            for member in clients
+            if member.name in keys
+        ),
         steps(clients, Action.START_APISERVER, "to serve the restored data"),
         tuple(Step(host.name, Action.KEEP_FORMER_DATA, exchange.previous_data_note(host)) for host in hosts),
     )
 
 
-def _with_cas(planned: Plan) -> Plan:
-    """Return a plan that first puts the backup's CAs into the controller's folder. The rest is then planned again."""
-    cas = Step("", Action.RESTORE_CAS, "to give the controller the cluster's CAs from the backup")
-    later = [wave for wave in planned.waves if wave[0].action is not Action.FETCH_BACKUP]
-    return planned._replace(waves=((_FETCH_STEP,), (cas,), *later), again=True, horizon=2)
+def _with_cas(planned: Plan, cas: Step) -> Plan:
+    """Return a plan that first puts the cluster's CAs into the controller's folder. The rest is then planned again."""
+    fetch = [wave for wave in planned.waves if wave[0].action is Action.FETCH_BACKUP]
+    later = [wave for wave in planned.waves if wave not in fetch]
+    consents = planned.consents
+    if cas.action is Action.ADOPT_CA:
+        consents = tuple(consent._replace(warnings=(*consent.warnings, cas.reason)) for consent in consents)
+    return planned._replace(waves=(*fetch, (cas,), *later), again=True, horizon=len(fetch) + 1, consents=consents)
 
 
 def _swap_data_waves(

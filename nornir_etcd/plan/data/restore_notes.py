@@ -7,7 +7,7 @@ from nornir_etcd.etcd.urls import has_url
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
 from nornir_etcd.model.backup_manifest import BackupManifest
 from nornir_etcd.model.backup_order import is_in_future
-from nornir_etcd.model.later_writes import OldData, WriteCount, count_later_writes
+from nornir_etcd.model.later_writes import REPLACED_SINCE, OldData, WriteCount, count_later_writes
 from nornir_etcd.model.lineage import break_text, current_data_of
 from nornir_etcd.model.own_urls import peer_urls
 from nornir_etcd.model.state import ClusterState
@@ -26,23 +26,45 @@ def consequence(desired: DesiredState, state: ClusterState, restoration: Restora
     downtime = "etcd would stop meanwhile"
     if any(member.host.apiserver is not None for member in state.members):
         downtime = "etcd and its API servers would stop meanwhile"
-    return "; ".join((replaced, loss, downtime, *restoration.key_warnings))
+    return "; ".join((replaced, loss, downtime, *_added_keys(restoration), *_key_problems(restoration)))
+
+
+def _added_keys(restoration: Restoration) -> list[str]:
+    """Return a phrase for each group of hosts whose API servers get the same keys."""
+    hosts: dict[str, list[str]] = {}
+    for host, additions in restoration.key_additions.items():
+        hosts.setdefault(additions.text, []).append(host)
+    return [f"{', '.join(names)} would get {text}" for text, names in hosts.items()]
+
+
+def _key_problems(restoration: Restoration) -> tuple[str, ...]:
+    return (*(loss.reason for loss in restoration.losses), *restoration.key_warnings)
+
+
+def is_started_anew(state: ClusterState, restoration: Restoration) -> bool:
+    """Whether the hosts certainly do not continue the backup's cluster: they have another one's data, or none."""
+    manifest = restoration.manifest
+    if manifest is not None and manifest.cluster != state.name:
+        return True
+    is_empty = not progress.interrupted_hosts(state) and not any(member.has_data for member in state.members)
+    return is_empty or REPLACED_SINCE in (restoration.history, _count(state, restoration, _present_data(state)))
 
 
 def _writes_so_far(state: ClusterState, restoration: Restoration) -> str:
     """Return an upper bound for the later writes of a running cluster, or why there is none."""
-    present = current_data_of(state)
-    old: Maybe[OldData]
-    if any(map(progress.replaced_tokens, state.members)):
-        old = Unknown("an interrupted run has already replaced data")
-    elif present is None or present.revision is None:
-        old = Unknown("no quorum answers")
-    else:
-        old = OldData(present.cluster_id, present.revision)
-    count = _count(state, restoration, old)
+    count = _count(state, restoration, _present_data(state))
     if isinstance(count, Unknown) or count.most is None:
         return f"number unknown: {count.reason}"
     return f"at most {count.most:,} so far" if count.most else "none so far"
+
+
+def _present_data(state: ClusterState) -> Maybe[OldData]:
+    present = current_data_of(state)
+    if any(map(progress.replaced_tokens, state.members)):
+        return Unknown("an interrupted run has already replaced data")
+    if present is None or present.revision is None:
+        return Unknown("no quorum answers")
+    return OldData(present.cluster_id, present.revision)
 
 
 def loss_note(before: ClusterState, restoration: Restoration, by_host: Mapping[str, Maybe[OldData]]) -> str:
@@ -105,10 +127,10 @@ def _count(state: ClusterState, restoration: Restoration, old: Maybe[OldData]) -
         return Unknown("a snapshot records neither its cluster nor its age")
     if manifest.cluster != state.name:
         return Unknown("the backup is of another cluster")
-    if isinstance(old, Unknown):
-        return old
     if isinstance(restoration.history, Unknown):
         return restoration.history
+    if isinstance(old, Unknown):
+        return old
     return count_later_writes(manifest, restoration.history, old)
 
 
@@ -123,7 +145,7 @@ def notes_afterwards(desired: DesiredState, before: ClusterState, restoration: R
     """Yield what a finished restore has restored, and what is left for the operator to do."""
     if (manifest := restoration.manifest) is not None:
         yield f"the backup was {backup_age(desired, manifest)}, and had {_content(before, manifest)}"
-    yield from restoration.key_warnings
+    yield from _key_problems(restoration)
     yield from _warnings(before, restoration)
 
 

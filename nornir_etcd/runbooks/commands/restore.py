@@ -32,17 +32,17 @@ from nornir_etcd.model.unfinished import ALL_WORK
 from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.observe.restore_target import read_restore_target
 from nornir_etcd.plan import guards
-from nornir_etcd.plan.access import access_refusal
 from nornir_etcd.plan.data.abort import plan_abort
 from nornir_etcd.plan.data.progress import backup_being_restored
 from nornir_etcd.plan.data.restoration import Restoration, RestoreTarget
 from nornir_etcd.plan.data.restore import data_to_restore, plan_restore, unpacked_restoration
+from nornir_etcd.plan.data.restore_ca import restore_access_refusal
 from nornir_etcd.plan.data.restore_notes import backup_age
 from nornir_etcd.plan.instructions.data import restore_instructions
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.model import ClusterReport
-from nornir_etcd.runbooks.commands.restore_keys import with_key_warnings
+from nornir_etcd.runbooks.commands.restore_keys import with_keys
 from nornir_etcd.runbooks.commands.restore_outcome import history_unless_reset, with_restore_outcome
 from nornir_etcd.ssh.frames import estimate_compressed_size
 
@@ -87,7 +87,7 @@ def restore_command(restore_source: RestoreSource, *, abort: bool) -> Command:
         reads=(find_data_to_restore,),
         preflight=Preflight(
             without_tls="with a backup that can be read, it prints the steps for you to take",
-            access=partial(access_refusal, replaces_data=True),
+            access=restore_access_refusal,
         ),
         concludes=with_restore_outcome,
         sequence=run_restore,
@@ -109,19 +109,19 @@ def find_data_to_restore(situation: Situation) -> Situation:
     restoration = situation.desired.find(Restoration)
     source = situation.desired.get(RestoreSource)
     unpacked = None if any(source) else unpacked_restoration(situation.state)
+    choose = partial(data_to_restore, situation.state, is_named=any(source), chosen=secrets.token_hex(4))
     try:
         if restoration is None and unpacked is None and (choice := tuple(_choice_refusals(situation))):
             return replace(situation, blocked=choice)
         if restoration is None:
-            restoration = with_key_warnings(
-                situation, _read_snapshot(situation) if source.file else _choose_backup(situation)
-            )
+            restoration = choose(_read_snapshot(situation) if source.file else _choose_backup(situation))
+            if restoration.sha256:  # Otherwise the data is only on the hosts.
+                restoration = with_keys(situation, restoration)
     except NornirEtcdError as error:
         if unpacked is None:
             return replace(situation, blocked=(Refusal.of("restore.source", error).under(situation.cluster.name),))
         restoration = unpacked  # The hosts have the data, so its backup may be gone.
-    chosen = secrets.token_hex(4)
-    return situation.with_inputs(data_to_restore(situation.state, restoration, is_named=any(source), chosen=chosen))
+    return situation.with_inputs(choose(restoration))
 
 
 def _choice_refusals(situation: Situation) -> Iterator[Refusal]:

@@ -1,8 +1,9 @@
-"""Finds out before a restore whether the API servers have the keys to decrypt the restored data."""
+"""Finds out before a restore which keys and CAs the backup has, and which of them the cluster lacks."""
 
 from contextlib import suppress
 from functools import partial
 
+from nornir_etcd.apply.apiserver.keys import read_key_files
 from nornir_etcd.apply.data.unpacked import UnpackedData
 from nornir_etcd.backups.catalogue import read_test_restore_result
 from nornir_etcd.backups.encrypted_values import count_encryption
@@ -11,40 +12,65 @@ from nornir_etcd.engine.progress import progress_callback
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.etcd.encryption_counts import EncryptionCount
 from nornir_etcd.exceptions import BackupError, one_line
-from nornir_etcd.observe.encryption import read_keys
-from nornir_etcd.plan.data.progress import interrupted_hosts
+from nornir_etcd.model.key_files import KeyFiles
+from nornir_etcd.model.later_writes import REPLACED_SINCE
+from nornir_etcd.observe.parallel import run_on_hosts
+from nornir_etcd.plan.data.progress import is_continued
 from nornir_etcd.plan.data.restoration import Restoration
-from nornir_etcd.plan.data.restore_keys import key_warnings
+from nornir_etcd.plan.data.restore_apiservers import with_key_plan
+from nornir_etcd.plan.data.restore_ca import hosts_with_other_ca
 
 
-def with_key_warnings(situation: Situation, restoration: Restoration) -> Restoration:
-    """Return the restoration with warnings about missing encryption keys. These never refuse the restore.
+def with_keys(situation: Situation, restoration: Restoration) -> Restoration:
+    """Return the restoration with the backup's CAs, the keys that API servers get, and what remains missing.
 
     Raises:
+        BackupError: the plan depends on the files in the backup, which cannot be read. An unfinished restore goes on.
         StepFailed: the run was interrupted.
     """
-    if interrupted_hosts(situation.state):  # The restore is already confirmed, and etcd may be down until it continues.
+    state = situation.state
+    is_confirmed = is_continued(state, restoration.token)
+    hosts = [
+        member.name
+        for member in state.members
+        if member.host.error is None and (member.host.apiserver or member.host.has(member.paths.apiserver_stopped))
+    ]
+    needs_files = bool(hosts or not situation.content.known) and state.cluster.has_mutual_tls
+    # The backup cannot be read, and the plan says why; or etcd may be down until the restore continues.
+    if restoration.controller_refusal or (is_confirmed and not needs_files):
         return restoration
-    if restoration.controller_refusal:  # The backup cannot be read, and the plan says why.
-        return restoration
+    data = situation.desired.get(UnpackedData)
+    counts: tuple[EncryptionCount, ...] = ()
     try:
-        counts = _read_encryption_counts(situation, restoration)
+        counts = _read_data(situation, restoration, needs_files=needs_files)
     except (BackupError, OSError) as error:
-        return restoration._replace(uncounted=one_line(error))
-    servers = read_keys(situation.nr, situation.state) if counts else ()
-    return restoration._replace(key_warnings=tuple(key_warnings(counts, servers)))
+        if needs_files and not is_confirmed and data.database is None:
+            raise
+        restoration = restoration._replace(uncounted=one_line(error))
+    restoration = restoration._replace(cas=data.ca_certificates)
+    if situation.content.known and hosts_with_other_ca(state, situation.content.known):
+        restoration = restoration._replace(history=REPLACED_SINCE)  # The new cluster may have the old one's ID.
+    answers = run_on_hosts(situation.nr, read_key_files, hosts=hosts, cluster=situation.cluster)
+    files = {host: answer for host, answer in answers.items() if isinstance(answer, KeyFiles)}
+    return with_key_plan(restoration, state, counts, data.saved_keys(state.members[0].paths), files)
 
 
-def _read_encryption_counts(situation: Situation, restoration: Restoration) -> tuple[EncryptionCount, ...]:
-    """Return how the values are encrypted, as the backup's test restore has counted, or else by reading all data."""
+def _read_data(situation: Situation, restoration: Restoration, *, needs_files: bool) -> tuple[EncryptionCount, ...]:
+    """Return how the values are encrypted, as the backup's test restore has counted, or else by reading all data.
+
+    With `needs_files`, the backup is unpacked in either case. The restore uses this copy too.
+    """
     cluster = situation.cluster
     settings = cluster.members[0].settings
     begin = partial(progress_callback, situation.announce, cluster.name, interrupted=situation.run.interrupted)
     data = situation.desired.get(UnpackedData)
+    counts = None
     if manifest := restoration.manifest:
         with suppress(BackupError):
             restore_result = read_test_restore_result(backup_store(settings), manifest.backup)
-            if restore_result is not None and restore_result.encryption is not None:
-                return restore_result.encryption
-        data.read_backup(settings, manifest, begin)  # The restore uses this copy too.
-    return count_encryption(data.database.snapshot, begin(restoration.size)) if data.database else ()
+            counts = restore_result.encryption if restore_result else None
+        if needs_files or counts is None:
+            data.read_backup(settings, manifest, begin)
+    if counts is None and data.database:
+        return count_encryption(data.database.snapshot, begin(restoration.size))
+    return counts or ()

@@ -44,7 +44,11 @@ def with_restore_outcome(progress: ClusterProgress) -> ClusterProgress:
     situation = progress.situation
     planned = progress.plan
     if situation.run.dry_run:  # A dry run asks no question, so it shows the question's text as a note.
-        return replace(progress, notes=(*progress.notes, *(consent.text for consent in planned.consents)))
+        confirmations = situation.run.options.confirmations
+        refused = [confirmations.refusal(consent) for consent in planned.consents if consent.kind == "loss"]
+        texts = [consent.text for consent in planned.consents if consent.kind != "loss"]
+        texts += [f"the restore would be refused: {refusal.remedy}" for refusal in refused if refusal]
+        return replace(progress, notes=(*progress.notes, *texts))
     last_steps = [step for step in progress.applied.steps if step.action == Action.KEEP_FORMER_DATA]
     is_finished = {step.status for step in last_steps} == {StepStatus.DONE}
     restoration = situation.desired.find(Restoration)

@@ -1,0 +1,128 @@
+"""Decides what the API servers need to serve restored data: the keys that decrypt it, and those that check its tokens.
+
+A control plane that was built again has new keys. A restore adds the missing ones from the backup, and never removes
+or replaces one. What is certainly lost needs the operator's consent. What cannot be checked is only a warning.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from nornir_etcd.etcd.encryption_counts import EncryptionCount
+from nornir_etcd.model.encryption import ServerKeys
+from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.key_files import KeyFiles, SavedKeys, ca_fingerprints
+from nornir_etcd.model.observation import ApiServerState
+from nornir_etcd.model.state import ClusterState, cluster_state
+from nornir_etcd.pki.keys import contains_key
+from nornir_etcd.plan.apiserver.storage import storing_servers
+from nornir_etcd.plan.data.key_additions import CONFIG_FLAG, KeyAdditions, token_keys_label
+from nornir_etcd.plan.data.restoration import Restoration
+from nornir_etcd.plan.data.restore_keys import encryption_additions, unchecked_values, unreadable_values
+from nornir_etcd.plan.data.restore_notes import is_started_anew
+from nornir_etcd.unknown import Unknown
+
+TOKEN_FLAG = "--service-account-key-file"  # noqa: S105 - the name of a flag
+
+
+def with_key_plan(
+    restoration: Restoration,
+    state: ClusterState,
+    counts: Sequence[EncryptionCount],
+    saved: SavedKeys,
+    files: Mapping[str, KeyFiles],
+) -> Restoration:
+    """Return the restoration with the keys to add, and with the losses and warnings that remain.
+
+    Args:
+        restoration: the data to restore.
+        state: the cluster's state.
+        counts: how the data's values are encrypted.
+        saved: the keys in the backup.
+        files: the files of the API servers that could be read, by host.
+    """
+    servers = _servers(state, files)
+    planned: dict[str, KeyAdditions | Fault] = dict.fromkeys((server.host for server in servers), KeyAdditions())
+    planned |= {
+        server.host: encryption_additions(counts, server, files[server.host], saved)
+        for server in servers
+        if server.host in files
+    }
+    additions = {host: added for host, added in planned.items() if isinstance(added, KeyAdditions)}
+    losses = list(unreadable_values(counts, servers, saved, planned))
+    warnings = [*unchecked_values(counts, servers), *_flag_warnings(additions, saved)]
+    has_other_ca = _has_other_ca(state, saved)
+    is_rebuilt = has_other_ca or is_started_anew(state, restoration)
+    checking = [server.host for server in servers if server.stores("serviceaccounts")]
+    for host in checking if saved.token_keys else ():
+        tokens = _token_additions(host, files.get(host), saved, is_rebuilt=is_rebuilt)
+        if isinstance(tokens, KeyAdditions):
+            added = additions.get(host, tokens)
+            additions[host] = added._replace(token_path=tokens.token_path, token_ids=tokens.token_ids)
+        elif isinstance(tokens, Fault):
+            losses.append(tokens)
+        else:
+            warnings.append(tokens)
+    if checking and is_rebuilt and not saved.token_keys:
+        lack = f"{restoration.name} supplies no key for the tokens of service accounts"
+        warnings.append(f"{lack}: if sa.key is new, the stored tokens are rejected, and must be created again")
+    if has_other_ca:
+        warnings.append(
+            "the CA of Kubernetes is not the backup's: other nodes must join again, and kubeconfigs be renewed"
+        )
+    elif any(added.token_ids for added in additions.values()):
+        warnings.append("the CA of Kubernetes is not new, so check that no added token key was retired on purpose")
+    return restoration._replace(
+        key_additions={host: added for host, added in additions.items() if added.text},
+        losses=(*restoration.losses, *losses),
+        key_warnings=tuple(warnings),
+    )
+
+
+def _servers(state: ClusterState, files: Mapping[str, KeyFiles]) -> list[ServerKeys]:
+    """Return the API servers that use the cluster, even if an unfinished restore has stopped them."""
+    hosts = dict(state.observation.hosts)
+    hosts |= {host: replace(hosts[host], apiserver=ApiServerState(own.server, ())) for host, own in files.items()}
+    servers = []
+    for server in storing_servers(cluster_state(state.cluster, replace(state.observation, hosts=hosts))):
+        try:
+            servers.append(server._replace(config=files[server.host].read_config()[0]))
+        except (KeyError, ValueError):
+            servers.append(server._replace(config=Unknown("its file could not be read")))
+    return servers
+
+
+def _has_other_ca(state: ClusterState, saved: SavedKeys) -> bool:
+    """Whether the hosts certainly have another CA of Kubernetes than those of the backup."""
+    texts = [member.host.texts.get(member.paths.ca, "") for member in state.members]
+    present = frozenset[str]().union(*(ca_fingerprints(text.encode()) for text in texts))
+    return bool(present and saved.cluster_cas) and present.isdisjoint(saved.cluster_cas)
+
+
+def _token_additions(
+    host: str, files: KeyFiles | None, saved: SavedKeys, *, is_rebuilt: bool
+) -> KeyAdditions | Fault | str:
+    """Return the token keys to add on a host, or why they cannot be added, or a warning."""
+    paths = files.server.token_key_files if files else ()
+    if files is None or not paths or not all(path in files.contents for path in paths):
+        return f"it was not checked whether the API server on {host} accepts the backup's tokens"
+    missing = tuple(key_id for key_id in saved.token_keys if key_id not in files.token_keys)
+    if not missing:
+        return KeyAdditions()
+    lack = f"the API server on {host} lacks {token_keys_label(missing)}"
+    # Whoever has the private half of a token key can act as any service account, so this needs proof.
+    if not is_rebuilt:
+        why = "nothing shows that the control plane was built again, so it may be retired on purpose, and is not added"
+        return f"{lack}: {why}; if its tokens must work, append the backup's public key to the file of {TOKEN_FLAG}"
+    path = next((path for path in paths if not contains_key(files.contents[path])), None)
+    if path is None:
+        problem = f"stored tokens would be rejected, because {lack}, and the file of {TOKEN_FLAG} has a private key"
+        steps = f"write the output of `openssl pkey -in {paths[0]} -pubout` to a file beside it"
+        return Fault(problem, f"on {host}, {steps}, and give the API server that file as a second {TOKEN_FLAG}")
+    return KeyAdditions(token_path=path, token_ids=missing)
+
+
+def _flag_warnings(additions: Mapping[str, KeyAdditions], saved: SavedKeys) -> Iterator[str]:
+    """Yield a warning if the tool that writes the API server's manifest may name another file than the new one."""
+    for path in sorted({added.config_path for added in additions.values() if added.sets_flag} - saved.config_paths):
+        where = "the tool that writes the API server's manifest (for kubeadm, in the ConfigMap kubeadm-config)"
+        yield f"before the next upgrade of Kubernetes, set --{CONFIG_FLAG} to {path} in {where}"
