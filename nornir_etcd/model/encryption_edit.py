@@ -17,6 +17,8 @@ _NAME = r"[ -~]{1,200}"
 
 def is_usable(key: EncryptionKey, secret: str) -> bool:
     """Whether an API server starts with a key. A backup may have any text in its place."""
+    if key.provider == IDENTITY:
+        return True
     try:
         size = len(base64.b64decode(re.sub("[\r\n]", "", secret), validate=True))
     except ValueError:

@@ -5,7 +5,6 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 
 from nornir_etcd.deployment.files.pod import to_host_path
-from nornir_etcd.etcd.encryption import IDENTITY
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.apiserver import ApiServer, parse_apiserver
 from nornir_etcd.model.encryption_config import EncryptionConfig, EncryptionKey, parse_config_file
@@ -13,9 +12,6 @@ from nornir_etcd.model.encryption_edit import is_usable
 from nornir_etcd.model.paths import Layout
 from nornir_etcd.pki.certificate import fingerprints
 from nornir_etcd.pki.token_keys import token_keys
-
-NEW_CONFIG = "encryption-config.yaml"
-"""The name of the EncryptionConfiguration that a restore gives an API server without one, in the folder of the CAs."""
 
 
 @dataclass(frozen=True)
@@ -43,7 +39,12 @@ class KeyFiles:
         server = self.server
         if server.encryption_config:
             return to_host_path(server.mounts, server.encryption_config)
-        return f"{self.paths.ca_dir}/{NEW_CONFIG}"
+        return self.new_config_path
+
+    @property
+    def new_config_path(self) -> str:
+        """The path of the EncryptionConfiguration that a restore gives an API server without one."""
+        return f"{self.paths.ca_dir}/encryption-config.yaml"
 
     @property
     def token_keys(self) -> dict[str, bytes]:
@@ -98,9 +99,7 @@ def saved_keys(files: Mapping[str, Mapping[str, bytes]], paths: Layout) -> Saved
     usable: dict[str, tuple[EncryptionKey, ...]] = {}
     for config in configs:
         for name, keys in config.items():
-            copyable = [
-                key for key in keys if key.provider == IDENTITY or is_usable(key, secrets.get(key.fingerprint, ""))
-            ]
+            copyable = [key for key in keys if is_usable(key, secrets.get(key.fingerprint, ""))]
             usable[name] = tuple(dict.fromkeys((*usable.get(name, ()), *copyable)))
     return SavedKeys(
         usable if configs else None,

@@ -22,6 +22,8 @@ from nornir_etcd.ssh.tunnel import Tunnel
 from nornir_etcd.unknown import Unknown
 
 READY_PATH = "/readyz"
+WITHOUT_CACHES = "?exclude=informer-sync"
+"""The query for READY_PATH that skips the check which fails as long as one Secret cannot be decrypted."""
 READY_TIMEOUT_SECONDS = 5.0
 """Seconds to wait for one answer: /readyz in turn queries etcd."""
 _ACCESS_DENIED_STATUSES = (401, 403)  # The API server has --anonymous-auth=false, or a role was removed.
@@ -54,15 +56,17 @@ def observe_readiness(nr: Nornir, observation: ClusterObservation) -> ClusterObs
     )
 
 
-def query_readiness_on_host(task: Task, tunnel: Tunnel, server: apiserver.ApiServer) -> tuple[bool | None, str]:
+def query_readiness_on_host(
+    task: Task, tunnel: Tunnel, server: apiserver.ApiServer, query: str = ""
+) -> tuple[bool | None, str]:
     """Return the result of `query_readiness`. If it is unknown, retry on the host with its client certificates."""
-    ready, answer = query_readiness(tunnel, server)
+    ready, answer = query_readiness(tunnel, server, query)
     if ready is not None or not server.address:
         return ready, answer
     # If etcd uses the general CA of Kubernetes, the API server also accepts its own etcd client certificate.
     etcd_client_files = (server.files["etcd-certfile"], server.files["etcd-keyfile"])
     credentials = [(KUBELET_CLIENT, KUBELET_CLIENT), server.kubelet_client, etcd_client_files]
-    request = CurlRequest(f"https://{url_host(server.address)}:{server.port}{READY_PATH}", credentials)
+    request = CurlRequest(f"https://{url_host(server.address)}:{server.port}{READY_PATH}{query}", credentials)
     (response,) = get_on_host(task, [request], "check whether the API server is ready")
     if isinstance(response, Unknown):
         return None, f"{answer}, and {response.reason}"
@@ -74,7 +78,7 @@ def query_readiness_on_host(task: Task, tunnel: Tunnel, server: apiserver.ApiSer
     return response.status == HTTPStatus.OK, f"{READY_PATH} on port {server.port}: HTTP {response.status}"
 
 
-def query_readiness(tunnel: Tunnel, server: apiserver.ApiServer) -> tuple[bool | None, str]:
+def query_readiness(tunnel: Tunnel, server: apiserver.ApiServer, query: str = "") -> tuple[bool | None, str]:
     """Request /readyz. Return whether the API server is ready (None if unknown), and the response or error."""
     address = server.address
     port = server.port
@@ -82,7 +86,7 @@ def query_readiness(tunnel: Tunnel, server: apiserver.ApiServer) -> tuple[bool |
         return None, f"{READINESS_UNKNOWN}: it serves on no port of the host"
     try:
         with https.session(address, port, {}, timeout=READY_TIMEOUT_SECONDS, verify=False, dial=tunnel.dial) as session:
-            status = session.get(READY_PATH).status
+            status = session.get(READY_PATH + query).status
     except EtcdError as error:  # The API server does not answer yet, or not in time.
         return False, f"{READY_PATH} on port {port}: {error.found}"
     except ConnectionLost:

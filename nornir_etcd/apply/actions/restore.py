@@ -26,6 +26,7 @@ from nornir_etcd.observe.host import observe_host
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.backup import BackupOptions
 from nornir_etcd.plan.data.exchange import UnmovedHosts
+from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.signers.store import store_of
 
 LEADER_STOP_DELAY_SECONDS = 1.0
@@ -209,7 +210,8 @@ def _add_keys(task: Task, work: StepWork) -> Result:
 )
 def _start_apiserver(task: Task, work: StepWork) -> Result:
     """Start the host's API server again."""
-    return restore.start_apiserver(task, work.cluster)
+    restoration = work.desired.find(Restoration)
+    return restore.start_apiserver(task, work.cluster, has_losses=bool(restoration and restoration.losses))
 
 
 @carries_out(

@@ -12,6 +12,7 @@ from nornir_etcd.model.key_files import KeyFiles, SavedKeys
 from nornir_etcd.model.paths import KEY_MODE, layout
 from nornir_etcd.plan.data.key_additions import KeyAdditions, edited_files
 from nornir_etcd.ssh.push import RewriteFile, WriteFile
+from nornir_etcd.util.shell_scripts import shell_call
 
 
 def read_key_files(task: Task, cluster: Cluster) -> KeyFiles:
@@ -56,11 +57,17 @@ def add_keys(task: Task, cluster: Cluster, additions: KeyAdditions, saved: Saved
         problem = f"keys cannot be added to {additions.config_path}"
         raise StepFailed(problem, host=task.host.name, found=str(error), remedy="run the same command again") from None
     if edited:
-        write_to_host(task, file_items(files, edited))
+        write_to_host(task, _file_items(files, edited))
     return Result(task.host, changed=bool(edited), diff="".join(f"~ {path}\n" for path in edited))
 
 
-def file_items(files: KeyFiles, edited: Mapping[str, bytes]) -> list[RewriteFile | WriteFile]:
+def check_script(files: KeyFiles, additions: KeyAdditions, saved: SavedKeys) -> str:
+    """Return the script for `unwritable_refusals` that checks the files which `add_keys` would write."""
+    edited = edited_files(files, additions, saved)
+    return "\n".join(shell_call("can_write", path, str(len(content))) for path, content in edited.items())
+
+
+def _file_items(files: KeyFiles, edited: Mapping[str, bytes]) -> list[RewriteFile | WriteFile]:
     """Return the items that write these files. Each keeps its mode, owner and links; a new one is the API server's."""
     existing = {*files.contents, files.paths.apiserver_stopped}
     owner = str(files.server.user or "")

@@ -150,8 +150,10 @@ def _roll_back_manifest(pod: ApiServerPod, change: str, backup_path: str, error:
     return StepFailed(error.thing, host=error.host, expected=error.expected, found=error.found, remedy=outcome)
 
 
-def await_ready(pod: ApiServerPod, server: apiserver.ApiServer, earlier: Sequence[Container], change: str) -> str:
-    """Wait until the API server is ready, and runs in a container that is not in `earlier`.
+def await_ready(
+    pod: ApiServerPod, server: apiserver.ApiServer, earlier: Sequence[Container], change: str, query: str = ""
+) -> str:
+    """Wait until the API server is ready, and runs in a container that is not in `earlier`. `query` is for /readyz.
 
     Returns:
         An empty string if the API server is ready, and otherwise the reason why its readiness is unknown.
@@ -167,7 +169,7 @@ def await_ready(pod: ApiServerPod, server: apiserver.ApiServer, earlier: Sequenc
     # Use a separate tunnel, so that the connection to etcd is not affected.
     with closing(Tunnel(pod.task.host, pod.task.nornir.config)) as tunnel:
         while True:
-            ready, answer = query_readiness_on_host(pod.task, tunnel, server)
+            ready, answer = query_readiness_on_host(pod.task, tunnel, server, query)
             waited = time.monotonic() - start
             if ready or time.monotonic() >= next_check or waited >= seconds:
                 check_began = time.monotonic()

@@ -25,6 +25,7 @@ from nornir_etcd.model import apiserver
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.paths import REMOVED_INFIX, REPLACED_INFIX, RESTORED_INFIX, Layout, layout
+from nornir_etcd.observe.apiserver import WITHOUT_CACHES
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.ssh.deadline import UNTIL_STALLED
 from nornir_etcd.ssh.result import last_lines
@@ -127,8 +128,11 @@ def keep_former_data(task: Task, cluster: Cluster) -> Result:
     return _run_functions(task, member, shell_call("keep", paths.stopped, *foreign_paths))
 
 
-def start_apiserver(task: Task, cluster: Cluster) -> Result:
-    """Start the host's API server with the manifest that `stop_apiserver` has kept, and wait until it is ready."""
+def start_apiserver(task: Task, cluster: Cluster, *, has_losses: bool = False) -> Result:
+    """Start the host's API server with the manifest that `stop_apiserver` has kept, and wait until it is ready.
+
+    With `has_losses`, it need not be able to read all objects.
+    """
     member, paths = _member_and_paths(task, cluster)
     result = _run_functions(
         task, member, "date +%s", shell_call("put_in", paths.apiserver_stopped, paths.apiserver_manifest)
@@ -136,7 +140,8 @@ def start_apiserver(task: Task, cluster: Cluster) -> Result:
     start, _, diff = result.diff.partition("\n")
     pod = read_pod(task, cluster)
     earlier = [container for container in pod.containers if container.created_ns < int(start) * 1_000_000_000]
-    note = await_ready(pod, apiserver.parse_apiserver(pod.text), earlier, "the restored cluster")
+    query = WITHOUT_CACHES if has_losses else ""
+    note = await_ready(pod, apiserver.parse_apiserver(pod.text), earlier, "the restored cluster", query)
     return Result(task.host, changed=bool(diff), diff=diff, result=note)
 
 

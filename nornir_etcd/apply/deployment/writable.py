@@ -53,6 +53,11 @@ def check_files_writable(
         }
     except InventoryError as error:
         return list(Refusal.all_of("file.uneditable", error))
+    return unwritable_refusals(nr, scripts)
+
+
+def unwritable_refusals(nr: Nornir, scripts: Mapping[str, str]) -> list[Refusal]:
+    """Run a script with `can_write` of obstacles.sh on each of these hosts, and return a refusal for each line."""
     refusals = []
     for host, lines in run_on_hosts(nr, _ask, hosts=scripts, scripts=scripts).items():
         if isinstance(lines, Unknown):

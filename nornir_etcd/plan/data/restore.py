@@ -115,7 +115,8 @@ def plan_restore(desired: DesiredState, state: ClusterState, store: StoreContent
         issue = tuple(step for step in certificates.issue if step.action not in {Action.MAKE_CA, Action.MAKE_ETCD_CA})
         certificates = certificates._replace(issue=issue, refusals=())
     if refusals := (*certificates.refusals, *ansible_role.role_refusals(state)):
-        return Plan(refusals=refusals)
+        # If the backup could not be unpacked, that may be why the controller lacks the CAs.
+        return Plan(refusals=(*filter(None, [restoration.controller_refusal]), *refusals))
     before = ordered_waves(
         certificates.issue, [images.pull_steps(state, desired.scope), *certificates.copy_waves(state)]
     )
@@ -180,15 +181,18 @@ def _finishing_waves(
     )
     hosts = exchange.readable_hosts(state)
     keys = restoration.key_additions
+    stopped = [member.name for member in clients]
+    servers = [
+        host for host in state.members if restoration.kubeadm_key_file and (host in clients or host.host.apiserver)
+    ]
     return (
         *(start if stops_clients or not _is_verified(restored) else ()),
         # No key is added before this point, so a restore that is called off or rolled back leaves none behind.
-        tuple(
-            Step(member.name, Action.ADD_KEYS, f"to add {keys[member.name].text}")
-            for member in clients
-            if member.name in keys
-        ),
+        tuple(Step(name, Action.ADD_KEYS, f"to add {keys[name].text}") for name in stopped if name in keys),
         steps(clients, Action.START_APISERVER, "to serve the restored data"),
+        steps(
+            servers[:1], Action.UPDATE_KUBEADM_KEYS, f"so that `kubeadm upgrade` keeps {restoration.kubeadm_key_file}"
+        ),
         tuple(Step(host.name, Action.KEEP_FORMER_DATA, exchange.previous_data_note(host)) for host in hosts),
     )
 
@@ -267,6 +271,7 @@ def _refusals(
         problem = f"the data of the unfinished restore is not on {names}, nor among this cluster's backups"
         remedy = f"name it again with {argument('file')}, {argument('from_cluster')} or {argument('backup')}"
         yield Refusal("restore.source", state.name, problem, remedy=remedy)
+    yield from restoration.key_refusals
     settings = state.members[0].settings
     manifest = restoration.manifest
     version = parse_version(settings.etcd_version)

@@ -4,11 +4,13 @@ A control plane that was built again has new keys. A restore adds the missing on
 or replaces one. What is certainly lost needs the operator's consent. What cannot be checked is only a warning.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 
 from nornir_etcd.etcd.encryption_counts import EncryptionCount
 from nornir_etcd.model.encryption import ServerKeys
+from nornir_etcd.model.encryption_config import EncryptionConfig
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.key_files import KeyFiles, SavedKeys, ca_fingerprints
 from nornir_etcd.model.observation import ApiServerState
@@ -18,8 +20,8 @@ from nornir_etcd.plan.apiserver.storage import storing_servers
 from nornir_etcd.plan.data.key_additions import CONFIG_FLAG, KeyAdditions, token_keys_label
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.data.restore_keys import encryption_additions, unchecked_values, unreadable_values
-from nornir_etcd.plan.data.restore_notes import is_started_anew
-from nornir_etcd.unknown import Unknown
+from nornir_etcd.plan.data.restore_notes import is_continuing, is_started_anew
+from nornir_etcd.unknown import Maybe, Unknown
 
 TOKEN_FLAG = "--service-account-key-file"  # noqa: S105 - the name of a flag
 
@@ -41,54 +43,80 @@ def with_key_plan(
         files: the files of the API servers that could be read, by host.
     """
     servers = _servers(state, files)
-    planned: dict[str, KeyAdditions | Fault] = dict.fromkeys((server.host for server in servers), KeyAdditions())
-    planned |= {
-        server.host: encryption_additions(counts, server, files[server.host], saved)
-        for server in servers
-        if server.host in files
-    }
-    additions = {host: added for host, added in planned.items() if isinstance(added, KeyAdditions)}
-    losses = list(unreadable_values(counts, servers, saved, planned))
-    warnings = [*unchecked_values(counts, servers), *_flag_warnings(additions, saved)]
+    planned = {server.host: encryption_additions(counts, server, files.get(server.host), saved) for server in servers}
+    additions = {host: added for host, added in planned.items() if isinstance(added, KeyAdditions) and added.text}
+    unreadable = tuple(unreadable_values(counts, servers, saved, planned))
+    warnings = list(unchecked_values(counts, servers))
+    if unreadable:
+        warnings.append("an API server cannot list such objects until it has their key, or `etcdctl del` deletes them")
+    restoration = restoration._replace(
+        key_additions=additions, losses=(*restoration.losses, *unreadable), key_warnings=tuple(warnings)
+    )
+    restoration = _with_lasting_flag(restoration, state, saved, files)
+    checking = [server.host for server in servers if server.stores("serviceaccounts")]
+    return _with_token_keys(restoration, state, saved, {host: files.get(host) for host in checking})
+
+
+def _with_lasting_flag(
+    restoration: Restoration, state: ClusterState, saved: SavedKeys, files: Mapping[str, KeyFiles]
+) -> Restoration:
+    """Return the restoration with what keeps a new --encryption-provider-config when the manifests are written again.
+
+    kubeadm writes them from a ConfigMap, which the restore replaces too.
+    """
+    flagged = {host for host, added in restoration.key_additions.items() if added.sets_flag}
+    flags = {own.new_config_path if host in flagged else own.server.encryption_config for host, own in files.items()}
+    new_paths = {own.new_config_path for own in files.values()}
+    if state.members[0].settings.etcd_preset == "kubeadm" and len(flags) == 1 and flags == new_paths:
+        return restoration._replace(kubeadm_key_file=flags.pop())
+    where = "the tool that writes the API server's manifest"
+    paths = sorted({files[host].new_config_path for host in flagged} - saved.config_paths)
+    warnings = (f"before the next upgrade of Kubernetes, set --{CONFIG_FLAG} to {path} in {where}" for path in paths)
+    return restoration._replace(key_warnings=(*restoration.key_warnings, *warnings))
+
+
+def _with_token_keys(
+    restoration: Restoration, state: ClusterState, saved: SavedKeys, files: Mapping[str, KeyFiles | None]
+) -> Restoration:
+    """Return the restoration with the token keys that the API servers on these hosts get, or why they do not."""
+    additions = dict(restoration.key_additions)
+    losses = list(restoration.losses)
+    warnings = list(restoration.key_warnings)
     has_other_ca = _has_other_ca(state, saved)
     is_rebuilt = has_other_ca or is_started_anew(state, restoration)
-    checking = [server.host for server in servers if server.stores("serviceaccounts")]
-    for host in checking if saved.token_keys else ():
-        tokens = _token_additions(host, files.get(host), saved, is_rebuilt=is_rebuilt)
-        if isinstance(tokens, KeyAdditions):
+    for host, own in files.items() if saved.token_keys else ():
+        tokens = _token_additions(host, own, saved, is_rebuilt=is_rebuilt)
+        if isinstance(tokens, Fault):
+            losses.append(tokens)
+        elif isinstance(tokens, str):
+            warnings.append(tokens)
+        elif tokens.token_ids:
             added = additions.get(host, tokens)
             additions[host] = added._replace(token_path=tokens.token_path, token_ids=tokens.token_ids)
-        elif isinstance(tokens, Fault):
-            losses.append(tokens)
-        else:
-            warnings.append(tokens)
-    if checking and is_rebuilt and not saved.token_keys:
+    if files and not saved.token_keys and not is_continuing(state, restoration):
         lack = f"{restoration.name} supplies no key for the tokens of service accounts"
-        warnings.append(f"{lack}: if sa.key is new, the stored tokens are rejected, and must be created again")
+        warnings.append(f"{lack}: if sa.key has changed since, the stored tokens are rejected")
     if has_other_ca:
-        warnings.append(
-            "the CA of Kubernetes is not the backup's: other nodes must join again, and kubeconfigs be renewed"
-        )
+        consequence = "other nodes must join again, and users need new kubeconfigs"
+        warnings.append(f"the CA of Kubernetes is not the backup's: {consequence}")
     elif any(added.token_ids for added in additions.values()):
         warnings.append("the CA of Kubernetes is not new, so check that no added token key was retired on purpose")
-    return restoration._replace(
-        key_additions={host: added for host, added in additions.items() if added.text},
-        losses=(*restoration.losses, *losses),
-        key_warnings=tuple(warnings),
-    )
+    return restoration._replace(key_additions=additions, losses=tuple(losses), key_warnings=tuple(warnings))
 
 
 def _servers(state: ClusterState, files: Mapping[str, KeyFiles]) -> list[ServerKeys]:
     """Return the API servers that use the cluster, even if an unfinished restore has stopped them."""
     hosts = dict(state.observation.hosts)
     hosts |= {host: replace(hosts[host], apiserver=ApiServerState(own.server, ())) for host, own in files.items()}
-    servers = []
-    for server in storing_servers(cluster_state(state.cluster, replace(state.observation, hosts=hosts))):
-        try:
-            servers.append(server._replace(config=files[server.host].read_config()[0]))
-        except (KeyError, ValueError):
-            servers.append(server._replace(config=Unknown("its file could not be read")))
-    return servers
+    servers = storing_servers(cluster_state(state.cluster, replace(state.observation, hosts=hosts)))
+    return [server._replace(config=_config_in(files.get(server.host))) for server in servers]
+
+
+def _config_in(files: KeyFiles | None) -> Maybe[EncryptionConfig]:
+    with suppress(ValueError):
+        if files is not None:
+            return files.read_config()[0]
+    return Unknown("its file could not be read")
 
 
 def _has_other_ca(state: ClusterState, saved: SavedKeys) -> bool:
@@ -119,10 +147,3 @@ def _token_additions(
         steps = f"write the output of `openssl pkey -in {paths[0]} -pubout` to a file beside it"
         return Fault(problem, f"on {host}, {steps}, and give the API server that file as a second {TOKEN_FLAG}")
     return KeyAdditions(token_path=path, token_ids=missing)
-
-
-def _flag_warnings(additions: Mapping[str, KeyAdditions], saved: SavedKeys) -> Iterator[str]:
-    """Yield a warning if the tool that writes the API server's manifest may name another file than the new one."""
-    for path in sorted({added.config_path for added in additions.values() if added.sets_flag} - saved.config_paths):
-        where = "the tool that writes the API server's manifest (for kubeadm, in the ConfigMap kubeadm-config)"
-        yield f"before the next upgrade of Kubernetes, set --{CONFIG_FLAG} to {path} in {where}"

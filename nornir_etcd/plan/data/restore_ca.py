@@ -25,9 +25,7 @@ def ca_step(state: ClusterState, store: StoreContent, restoration: Restoration) 
         source = max(members, key=lambda member: member.host.has(member.paths.ca_keys[member.paths.trusted_ca]))
         reason = f"to copy etcd's CA to {store.directory}"
         if store.known:
-            reason = (
-                f"etcd has a new CA, so the cluster was built again: {store.directory} gets it, and keeps the old one"
-            )
+            reason = f"the hosts have a new CA for etcd: {store.directory} gets it, and keeps the old one"
         return Step(source.name, Action.ADOPT_CA, reason)
     if restoration.cas and not store.known:
         return Step("", Action.RESTORE_CAS, "to give the controller the cluster's CAs from the backup")

@@ -25,10 +25,10 @@ _RESOURCE = r"[a-z*][a-z0-9.*-]{0,252}"
 
 
 def encryption_additions(
-    counts: Sequence[EncryptionCount], server: ServerKeys, files: KeyFiles, saved: SavedKeys
+    counts: Sequence[EncryptionCount], server: ServerKeys, files: KeyFiles | None, saved: SavedKeys
 ) -> KeyAdditions | Fault:
     """Return the encryption keys that an API server lacks for the data and can get, or why it cannot get them."""
-    if isinstance(server.config, Unknown):
+    if files is None or isinstance(server.config, Unknown):
         return KeyAdditions()
     keys = _missing_keys(counts, server, server.config, saved.config)
     if not keys:

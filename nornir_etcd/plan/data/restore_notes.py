@@ -50,6 +50,11 @@ def is_started_anew(state: ClusterState, restoration: Restoration) -> bool:
     return is_empty or REPLACED_SINCE in (restoration.history, _count(state, restoration, _present_data(state)))
 
 
+def is_continuing(state: ClusterState, restoration: Restoration) -> bool:
+    """Whether the cluster's data certainly continues that of the backup."""
+    return not isinstance(_count(state, restoration, _present_data(state)), Unknown)
+
+
 def _writes_so_far(state: ClusterState, restoration: Restoration) -> str:
     """Return an upper bound for the later writes of a running cluster, or why there is none."""
     count = _count(state, restoration, _present_data(state))

@@ -3,8 +3,9 @@
 from contextlib import suppress
 from functools import partial
 
-from nornir_etcd.apply.apiserver.keys import read_key_files
+from nornir_etcd.apply.apiserver.keys import check_script, read_key_files
 from nornir_etcd.apply.data.unpacked import UnpackedData
+from nornir_etcd.apply.deployment.writable import unwritable_refusals
 from nornir_etcd.backups.catalogue import read_test_restore_result
 from nornir_etcd.backups.encrypted_values import count_encryption
 from nornir_etcd.backups.store import backup_store
@@ -19,6 +20,9 @@ from nornir_etcd.plan.data.progress import is_continued
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.data.restore_apiservers import with_key_plan
 from nornir_etcd.plan.data.restore_ca import hosts_with_other_ca
+from nornir_etcd.unknown import Unknown
+
+_NO_CA = Unknown("the controller lacked the cluster's CA")
 
 
 def with_keys(situation: Situation, restoration: Restoration) -> Restoration:
@@ -36,8 +40,9 @@ def with_keys(situation: Situation, restoration: Restoration) -> Restoration:
         if member.host.error is None and (member.host.apiserver or member.host.has(member.paths.apiserver_stopped))
     ]
     needs_files = bool(hosts or not situation.content.known) and state.cluster.has_mutual_tls
-    # The backup cannot be read, and the plan says why; or etcd may be down until the restore continues.
-    if restoration.controller_refusal or (is_confirmed and not needs_files):
+    if restoration.controller_refusal:  # The backup cannot be read. If a host lacks its data, the plan is refused.
+        return restoration._replace(uncounted=restoration.controller_refusal.reason if hosts else "")
+    if is_confirmed and not needs_files:  # etcd may be down until the restore continues.
         return restoration
     data = situation.desired.get(UnpackedData)
     counts: tuple[EncryptionCount, ...] = ()
@@ -47,12 +52,16 @@ def with_keys(situation: Situation, restoration: Restoration) -> Restoration:
         if needs_files and not is_confirmed and data.database is None:
             raise
         restoration = restoration._replace(uncounted=one_line(error))
-    restoration = restoration._replace(cas=data.ca_certificates)
-    if situation.content.known and hosts_with_other_ca(state, situation.content.known):
-        restoration = restoration._replace(history=REPLACED_SINCE)  # The new cluster may have the old one's ID.
+    restoration = restoration._replace(cas=data.ca_certificates, has_ca_key=data.has_ca_key)
+    # A cluster that was built again may have the old one's ID, and its keys cannot be compared without its CA.
+    if hosts_with_other_ca(state, known_cas := situation.content.known or restoration.cas):
+        restoration = restoration._replace(history=REPLACED_SINCE if known_cas else _NO_CA)
     answers = run_on_hosts(situation.nr, read_key_files, hosts=hosts, cluster=situation.cluster)
     files = {host: answer for host, answer in answers.items() if isinstance(answer, KeyFiles)}
-    return with_key_plan(restoration, state, counts, data.saved_keys(state.members[0].paths), files)
+    saved = data.saved_keys(state.members[0].paths)
+    restoration = with_key_plan(restoration, state, counts, saved, files)
+    scripts = {host: check_script(files[host], added, saved) for host, added in restoration.key_additions.items()}
+    return restoration._replace(key_refusals=tuple(unwritable_refusals(situation.nr, scripts)))
 
 
 def _read_data(situation: Situation, restoration: Restoration, *, needs_files: bool) -> tuple[EncryptionCount, ...]:
