@@ -16,6 +16,7 @@ from nornir_etcd.model.kubeadm_config import (
     KEY,
     NAME,
     shared_metrics_address,
+    with_encryption_config,
     with_etcd_servers,
     with_image_tag,
     with_metrics_address,
@@ -78,6 +79,11 @@ def update_kubeadm_metrics(task: Task, cluster: Cluster) -> Result:
     """Write etcd_metrics_address into the ConfigMap, as a flag of etcd. Works like `update_kubeadm_config`."""
     settings = [member.settings for member in cluster.members]
     return _edit_config_map(task, cluster, lambda text: with_metrics_address(text, shared_metrics_address(settings)))
+
+
+def update_kubeadm_encryption(task: Task, cluster: Cluster, path: str) -> Result:
+    """Write the API servers' EncryptionConfiguration into the ConfigMap. Works like `update_kubeadm_config`."""
+    return _edit_config_map(task, cluster, lambda text: with_encryption_config(text, path))
 
 
 def _edit_config_map(task: Task, cluster: Cluster, edit: Callable[[str], str]) -> Result:

@@ -25,6 +25,7 @@ class _Argument(NamedTuple):
 
 
 _SERVERS = _Argument(("apiServer",), "etcd-servers")
+_ENCRYPTION = _Argument(("apiServer",), "encryption-provider-config")
 _METRICS = _Argument(("etcd", "local"), FLAG)
 _EXTERNAL = ("etcd", "external", "endpoints")
 
@@ -135,6 +136,15 @@ def with_metrics_address(text: str, address: str) -> str:
     *_, present = metrics_urls(LOOPBACK), *_argument_values(text, _METRICS)
     urls = metrics_urls(address, present)
     return text if urls == present else _with_argument(text, _METRICS, urls)
+
+
+def with_encryption_config(text: str, path: str) -> str:
+    """Return the configuration with this EncryptionConfiguration in `apiServer.extraArgs`. Every other byte stays.
+
+    Raises:
+        ValueError: the YAML syntax cannot be edited; in one line.
+    """
+    return text if _argument_values(text, _ENCRYPTION) == [path] else _with_argument(text, _ENCRYPTION, path)
 
 
 def _value_at(text: str, *keys: str) -> Any:

@@ -97,7 +97,9 @@ def _with_token_keys(
         lack = f"{restoration.name} supplies no key for the tokens of service accounts"
         warnings.append(f"{lack}: if sa.key has changed since, the stored tokens are rejected")
     if has_other_ca:
-        consequence = "other nodes must join again, and users need new kubeconfigs"
+        consequence = "users need new kubeconfigs, and other nodes must join again"
+        if state.members[0].settings.etcd_preset == "kubeadm":  # The restored ConfigMap cluster-info has the old CA.
+            consequence += ", after `kubeadm init phase bootstrap-token` has published the new CA"
         warnings.append(f"the CA of Kubernetes is not the backup's: {consequence}")
     elif any(added.token_ids for added in additions.values()):
         warnings.append("the CA of Kubernetes is not new, so check that no added token key was retired on purpose")

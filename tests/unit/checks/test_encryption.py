@@ -19,11 +19,13 @@ from nornir_etcd.model.apiserver import parse_apiserver
 from nornir_etcd.model.backup_manifest import RestoreTestResult
 from nornir_etcd.model.encryption import EncryptionState, ServerKeys, StoredValue
 from nornir_etcd.model.encryption_config import EncryptionKey
+from nornir_etcd.model.key_files import SavedKeys
 from nornir_etcd.model.lineage import NewestBackups
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.observe.encryption import _is_outdated
 from nornir_etcd.plan.apiserver.storage import storing_servers
-from nornir_etcd.plan.data.restore_keys import key_warnings
+from nornir_etcd.plan.data.key_additions import KeyAdditions
+from nornir_etcd.plan.data.restore_keys import unchecked_values, unreadable_values
 from nornir_etcd.report.model import ClusterReport, Finding, Outcome
 from nornir_etcd.unknown import Unknown
 from tests.effort import examples
@@ -58,6 +60,12 @@ def value(key: EncryptionKey, resource: str = "secrets") -> StoredValue:
 def row(key: EncryptionKey, resource: str = "secrets") -> EncryptionCount:
     provider, name = key.encryption
     return EncryptionCount(resource=resource, provider=provider, key=name, count=12, example=value(key, resource).name)
+
+
+def key_warnings(counts: Sequence[EncryptionCount], servers: Sequence[ServerKeys]) -> list[str]:
+    """Return what a restore reports if it adds no key."""
+    losses = unreadable_values(counts, servers, SavedKeys(), dict.fromkeys(HOSTS, KeyAdditions()))
+    return [*(loss.problem for loss in losses), *unchecked_values(counts, servers)]
 
 
 def findings(

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.model.backup_manifest import BackedUpMember, File
+from nornir_etcd.model.backup_manifest import BackedUpMember
 from nornir_etcd.model.ids import bootstrap_ids
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ApiServerState, DataDirectory, FileState, HostDetails, Volume
@@ -21,7 +21,7 @@ from nornir_etcd.plan.data.restoration import REVISION_BUMP, RestoreTarget
 from nornir_etcd.plan.data.restore_transfer import space_refusals
 from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
-from tests.unit.builders import World, deployed, empty_store
+from tests.unit.builders import World, authority, deployed, empty_store
 from tests.unit.plan.restores import API, BACKUP, MANIFEST, planned, running
 from tests.unit.refused import Refused
 
@@ -220,8 +220,7 @@ def test_what_does_not_fit_is_refused_before_anything_is_stopped() -> None:
 def test_a_controller_that_has_lost_the_cas_gets_those_of_the_backup_and_makes_none() -> None:
     world = running()
     world.store = empty_store()
-    cas = MANIFEST.model_copy(update={"files": (File(name="controller/ca.pem", size=1, sha256=""),)})
-    _, found = planned(world, BACKUP._replace(manifest=cas))
+    _, found = planned(world, BACKUP._replace(cas=(authority().pem,)))
     assert not found.refusals
     assert (found.again, found.horizon) == (True, 2)
     steps = actions(found)
