@@ -49,7 +49,7 @@ etcd:
     # etcd_start_timeout: 300  # seconds to wait for a new container to start
     # etcd_health_timeout: 150  # seconds to wait for its member to become healthy
     # etcd_restart_pause_ms: 3000  # how long a restart keeps a static Pod's manifest away; 0: replace it in place
-    # etcd_apiserver_endpoints: ask  # all: API servers on the hosts get all members; keep: never suggest that
+    # etcd_apiserver_endpoints: ask  # all: API servers on the hosts get all members; keep: never change their endpoints
     # etcd_apiserver_preset: "{{ etcd_preset }}"  # or kubeadm: file names of the API server's client certificate
     # etcd_extra_sans: []  # more IP addresses and DNS names for certificates, such as a load balancer's
     # etcd_cert_days: 365
@@ -61,7 +61,7 @@ etcd:
 
     # Backups.
     # etcd_backup_store: backups  # a folder on this machine, or s3://BUCKET/PREFIX
-    # etcd_backup_recipients: []  # public keys (age1..., ssh-ed25519 ...); backups contain every Secret of Kubernetes
+    # etcd_backup_recipients: []  # public keys (age1..., ssh-ed25519 ...) that also encrypt the database, with its Secrets
     # Each new backup deletes the older ones that none of these four rules keeps.
     # etcd_backup_keep_last: 7
     # etcd_backup_keep_hourly: 24  # the newest of each hour, for this many hours that have a backup

@@ -1,7 +1,7 @@
 """Add, remove, replace or repair members to match the inventory.
 
 nornir-etcd run runbooks/members.py --dry-run
-nornir-etcd run runbooks/members.py --accept-no-margin
+nornir-etcd run runbooks/members.py
 """
 
 from nornir_etcd import members_apply

@@ -48,7 +48,7 @@ def check(
         bool, typer.Option("-K", "--ask-sudo-password", help="Ask for the sudo password, for a test restore on a host.")
     ] = False,
 ) -> None:
-    """Read backups and verify them completely. Encrypted ones need the private key in etcd_backup_identity."""
+    """Read backups and verify them completely. An encrypted database needs the key in etcd_backup_identity."""
     from nornir_etcd.cli.handlers.backup_check import check_backups  # noqa: PLC0415 - keeps --help quick
 
     check_backups(backup_id, config, settings, every=every, with_restore=rehearse, asks_password=ask_sudo_password)

@@ -155,7 +155,7 @@ class ChangeRunner:
 
     def _confirm(self, run: RunContext, planned: Plan) -> Plan:
         """Ask for the confirmations that the plan needs. Return the plan, or a refused plan if one is not given."""
-        refusals = []
+        refusals: list[Refusal] = []
         for consent in planned.consents if planned.steps else ():
             if (consent.kind, consent.subject) in self.confirmed:
                 continue

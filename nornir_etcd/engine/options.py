@@ -30,7 +30,7 @@ class Confirmations(NamedTuple):
         confirm: name of the cluster whose data may be replaced, or a function that asks for it.
         offer: a function that asks whether to point the API servers at all members before their own member restarts.
         accept_empty: allow starting an empty cluster although it has backups.
-        accept_loss: allow a restore after which a part of the backed-up data is missing or unusable.
+        accept_loss: allow a restore or recovery after which a part of the data is missing or unusable.
     """
 
     accept_no_margin: bool = False
@@ -74,7 +74,7 @@ class Confirmations(NamedTuple):
 
 
 def _loss_refusal(consent: Consent) -> Refusal:
-    remedy = f"to restore with this loss, pass {argument('accept_loss', '=True')}"
+    remedy = f"to go on with this loss, pass {argument('accept_loss', '=True')}"
     if consent.remedy:
         remedy = f"{consent.remedy}; then run the command again; {remedy}"
     return Refusal("confirm.loss", consent.subject, consent.text, remedy=remedy)

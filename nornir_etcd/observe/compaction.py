@@ -10,7 +10,7 @@ from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.observe.parallel import run_on_hosts
-from nornir_etcd.plan.data import space
+from nornir_etcd.plan import space
 
 
 def with_compact_revisions(nr: Nornir, state: ClusterState) -> ClusterObservation:

@@ -7,6 +7,7 @@ import json
 from http import HTTPStatus
 from urllib.parse import quote
 
+from nornir.core import Nornir
 from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 
@@ -16,6 +17,7 @@ from nornir_etcd.etcd_client.https import HttpSession
 from nornir_etcd.etcd_client.route import Route
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.ssh.tunnel import existing_tunnel
 from nornir_etcd.unknown import Maybe, Unknown, read_or_unknown
 
@@ -29,6 +31,22 @@ def may_serve_v2(member: MemberState) -> bool:
         version = version_or_none(member.status.version) if member.status else None
         return version is None or version.series < WITHOUT_V2
     return member.has_switch("enable-v2") and not member.flag("experimental-enable-v2v3")
+
+
+def observe_v2_keys(nr: Nornir, state: ClusterState) -> Maybe[bool]:
+    """Return whether a cluster has keys of the v2 API. The result is only unknown if that API is known to be on."""
+    result: Maybe[bool] = False
+    for member in state.members:
+        if member.host.error is not None or not member.has_data or not may_serve_v2(member):
+            continue
+        answer: Maybe[bool] = Unknown("no member with that API answers")
+        if member.status:
+            answer = has_v2_keys(nr.inventory.hosts[member.name], nr.config, state.cluster.member(member.name))
+        if answer is True or (answer is False and member.has_switch("enable-v2")):
+            return answer
+        if member.has_switch("enable-v2"):
+            result = answer
+    return result
 
 
 def has_v2_keys(host: Host, config: Config, member: Member) -> Maybe[bool]:

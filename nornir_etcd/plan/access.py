@@ -5,6 +5,7 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, denial_hiding_quorum
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.progress import interrupted_hosts
+from nornir_etcd.plan.data.restore_ca import hosts_with_other_ca
 from nornir_etcd.plan.step import Plan
 
 COMMANDS_WITHOUT_MUTUAL_TLS = (
@@ -47,6 +48,14 @@ def access_refusal(state: ClusterState, planned: Plan, *, replaces_data: bool = 
     if refusal and state.member_list is not None and any(_needs_root(step.action) for step in planned.steps):
         return refusal.fault.refusal("etcd.denied", state.name)
     return None
+
+
+def restore_access_refusal(state: ClusterState, planned: Plan) -> Refusal | None:
+    """Return the refusal if etcd denies the controller access, unless the restore gives it the hosts' CA first."""
+    gets_ca = any(step.action is Action.ADOPT_CA for step in planned.steps)
+    if gets_ca or (planned.refusals and hosts_with_other_ca(state)):
+        return None
+    return access_refusal(state, planned, replaces_data=True)
 
 
 def _needs_root(action: Action) -> bool:

@@ -6,6 +6,7 @@ from itertools import product
 from typing import Literal, NamedTuple
 
 from nornir_etcd.model.cluster import Member
+from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.actions import Action
 
@@ -55,6 +56,13 @@ class Consent(NamedTuple):
     text: str
     warnings: tuple[str, ...] = ()
     remedy: str = ""
+
+
+def loss_consents(cluster: str, losses: Sequence[Fault]) -> tuple[Consent, ...]:
+    """Return one consent for all losses, or none."""
+    text = "; ".join(loss.reason for loss in losses)
+    remedies = dict.fromkeys(loss.remedy for loss in losses if loss.remedy)
+    return (Consent("loss", cluster, text, remedy="; ".join(remedies)),) if losses else ()
 
 
 class Plan(NamedTuple):

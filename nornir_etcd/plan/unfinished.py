@@ -25,9 +25,9 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.model.unfinished import Unfinished, finish_with
 from nornir_etcd.plan.apiserver.reliance import endpoints_by_host
 from nornir_etcd.plan.data import progress
-from nornir_etcd.plan.data.space import is_unfinished
 from nornir_etcd.plan.deployment import releases
 from nornir_etcd.plan.mounts import unmounted_data
+from nornir_etcd.plan.space import is_unfinished
 from nornir_etcd.plan.unlisted import never_started
 from nornir_etcd.unknown import Unknown
 

@@ -30,6 +30,7 @@ def recover(
     write_again: Annotated[
         bool, Option("Repeat the last writes in the log, which clients may have seen acknowledged.")
     ] = True,
+    accept_loss: Annotated[bool, Option("Recover even if the keys of the v2 API would be lost.")] = False,
     confirm: Confirm = None,
     events: EventListener = None,
 ) -> "Report":

@@ -124,9 +124,9 @@ class Settings(BaseModel):
 
     # The Ansible role does not have the following variables.
     etcd_apiserver_endpoints: Literal["ask", "all", "keep"] = "ask"
-    """Which members the API server on the host uses. `all`: `deploy`, `upgrade` and `members apply` give it all
-    members. `ask`: if it has only one, `verify`, `deploy` and `upgrade` suggest all. `keep`: they do not suggest it,
-    and `apiservers` skips the host."""
+    """Which members the API server on the host uses. `ask`: its endpoints follow when members are added or removed,
+    and if it has only one, `verify`, `deploy` and `upgrade` suggest all. `all`: `deploy`, `upgrade` and `members apply`
+    give it all members. `keep`: its endpoints only change with `--update-apiserver`."""
     etcd_name: Name | None = None
     """Name of the member in etcd's member list. Default: the name of the host."""
     etcd_member: Literal["present", "absent"] = "present"
@@ -220,15 +220,14 @@ class Settings(BaseModel):
     """URL of an S3 store other than Amazon's, such as `https://minio.example.com:9000`. The bucket stays in
     etcd_backup_store. Credentials do not belong in the URL: set `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`."""
     etcd_backup_recipients: Annotated[tuple[str, ...], BeforeValidator(backups.recipients)] = ()
-    """Public keys for which backups are encrypted: age (`age1...`) or SSH (`ssh-ed25519 ...`). Without one, backups are
-    not encrypted, although they contain every Secret of Kubernetes."""
+    """Public keys for which whole backups are encrypted: age (`age1...`) or SSH (`ssh-ed25519 ...`). Without one, only
+    the CAs and the hosts' files are encrypted, and the database with every Secret of Kubernetes is not."""
     etcd_backup_identity: Annotated[str, BeforeValidator(backups.identity)] | None = None
-    """File with the private key that decrypts backups. It is needed to check, test-restore, count or restore an
-    encrypted backup, but not to save one."""
+    """File with the private key of one of `etcd_backup_recipients`. It is needed to check, test-restore, count or
+    restore an encrypted backup, but not to save one."""
     etcd_backup_content: Literal["all", "database"] = "all"
-    """What an encrypted backup contains. `all`: the database, the CAs with their keys, the manifests and the API
-    server's encryption configuration. `database`: only the database. A backup that is not encrypted always has only the
-    database."""
+    """What a backup contains. `all`: the database, the CAs with their keys, the manifests, and the API servers' keys
+    for tokens and for encryption. `database`: only the database."""
     etcd_backup_keep_last: Annotated[int, BeforeValidator(values.whole_number(1, 10000, "backups"))] = 7
     """Keep this many of the newest backups. Each new backup deletes those that none of the four rules keeps. The task
     save_snapshot keeps this many snapshots, and deletes older ones."""

@@ -15,9 +15,7 @@ from tests.kubernetes.plane import Plane, eventually
 from tests.kubernetes.shop import CONFIG, MANIFEST, encrypt, key_of
 from tests.kubernetes.test_kubeadm_afterwards import IGNORED
 from tests.lab.adoption import wrong
-from tests.lab.in_place import vary_group
 from tests.mentions import Mentions
-from tests.unit.backups.samples import key_file
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -49,7 +47,6 @@ def lose_and_rebuild(plane: Plane) -> Lost:
     control_plane.build(lab, version=plane.release, size=1)
     encrypt(lab, [HOST], "key1")
     plane.adopt()
-    vary_group(plane.workspace, etcd_backup_recipients=[key_file(folder / "k")], etcd_backup_identity="k")
     lab.node(HOST).write("/root/token.json", json.dumps(TOKEN_SECRET))
     plane.kubectl("create serviceaccount ci")
     plane.kubectl("create --filename /root/token.json")

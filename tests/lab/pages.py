@@ -11,7 +11,7 @@ from tests.lab.workspace import PROGRAM
 from tests.unit.program import ROOT
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
+    from collections.abc import Iterable, Mapping
     from pathlib import Path
 
 DOCS = ROOT / "docs"
@@ -51,14 +51,12 @@ def play(
     blocks: Iterable[Block],
     directory: Path,
     replacements: Mapping[str, str] = {},
-    after_each: Callable[[], None] = lambda: None,
 ) -> str:
     """Type each block of commands, and return what the last one has printed. Every command must succeed."""
     printed = ""
     for block in blocks:
         if block.language == "sh":
             printed = _type(replaced(block.text, replacements), directory)
-            after_each()
         elif not block.language:
             lines = iter([shape(line) for line in printed.splitlines()])
             for expected in filter(None, map(shape, block.text.splitlines())):

@@ -29,7 +29,7 @@ def workspace(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Workspace:
     """A healthy cluster."""
     made = Workspace(fresh(lab), tmp_path_factory.mktemp("workspace"))
     made.inventory(data=MANY_RESTARTS)
-    assert made.run("init", ".", "--yes").code == 0
+    assert made.finish(made.start("init", ".", "--yes")).code == 0
     made.deployed()
     return made
 

@@ -138,8 +138,7 @@ def test_a_new_workspace_restores_a_backup_with_the_ca_that_its_clients_know(
     fresh_lab: Lab, tmp_path: Path, kind: str
 ) -> None:
     workspace = Workspace(fresh_lab, tmp_path)
-    encrypted = {"etcd_backup_recipients": [key_file(tmp_path / "key")], "etcd_backup_identity": str(tmp_path / "key")}
-    workspace.inventory(data=OWN | encrypted | {"etcd_ca": kind}, hosts=ONE_HOST)
+    workspace.inventory(data=OWN | {"etcd_ca": kind}, hosts=ONE_HOST)
     before = workspace.deploy().cluster["authority"]
     fresh_lab.run("node-1", f"{ETCDCTL} put saved value")
     succeed(workspace, "backup", "create")
@@ -147,7 +146,7 @@ def test_a_new_workspace_restores_a_backup_with_the_ca_that_its_clients_know(
     fresh_lab.wipe("node-1")
     shutil.rmtree(folder(workspace))
 
-    workspace.inventory(data=OWN | encrypted, hosts=ONE_HOST)
+    workspace.inventory(data=OWN, hosts=ONE_HOST)
     assert succeed(workspace, "restore", "--confirm", "example").cluster["authority"] == before
     assert "value" in fresh_lab.run("node-1", f"{ETCDCTL} get saved").stdout
     for name, content in client.items():

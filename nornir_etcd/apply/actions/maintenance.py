@@ -6,7 +6,7 @@ from nornir_etcd.apply.actions.work import StepWork, carries_out
 from nornir_etcd.apply.data import maintenance, offline
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.data.space import nospace_alarms
+from nornir_etcd.plan.space import nospace_alarms
 
 
 @carries_out(

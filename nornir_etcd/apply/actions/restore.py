@@ -8,8 +8,8 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.actions.deployment import start_member
 from nornir_etcd.apply.actions.work import StepWork, carries_out
-from nornir_etcd.apply.apiserver.keys import add_keys
 from nornir_etcd.apply.data import recovery, restore
+from nornir_etcd.apply.data.apiserver_keys import add_keys
 from nornir_etcd.apply.data.backup import save_backup
 from nornir_etcd.apply.data.restore_ca import adopt_ca
 from nornir_etcd.apply.data.restore_data import restore_cas, restore_snapshot

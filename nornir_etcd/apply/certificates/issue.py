@@ -1,7 +1,6 @@
 """Issues certificates and saves them in the controller's folder."""
 
 from datetime import datetime, timezone
-from functools import partial
 
 from nornir.core.task import Result, Task
 
@@ -63,12 +62,13 @@ def make_etcd_ca(cluster: Cluster) -> None:
     common_name = f"{cluster.name[:MAX_NAME_CHARACTERS]} {name}"
     store = store_of(cluster)
     settings = cluster.members[0].settings
-    make = partial(make_authority)
+    days = settings.etcd_ca_days
     if makes_intermediate(settings, store.read()):
-        make = partial(make_intermediate, store.authority(now=_now(), name=CLUSTER))
-    store.add_authority(
-        name, make(common_name, days=settings.etcd_ca_days, now=_now(), key_type=settings.etcd_key_type)
-    )
+        issuer = store.authority(now=_now(), name=CLUSTER)
+        ca = make_intermediate(issuer, common_name, days=days, now=_now(), key_type=settings.etcd_key_type)
+    else:
+        ca = make_authority(common_name, days=days, now=_now(), key_type=settings.etcd_key_type)
+    store.add_authority(name, ca)
 
 
 def issue_apiserver(task: Task, cluster: Cluster, *, renewal: Renewal = AS_DUE, dry_run: bool | None = None) -> Result:

@@ -117,11 +117,11 @@ def read_files_of_hosts(hosts: Mapping[str, Host], config: Config, cluster: Clus
 def _read_host(host: Host, config: Config, member: Member) -> tuple[dict[str, tuple[int, bytes]], list[str]]:
     """Read a host's files for a backup. Return their modes and contents by path, and notes about missing files.
 
-    This takes one round trip, and a second one if the host's API server has an encryption configuration.
+    This takes one round trip, and a second one if the host's API server has other files with keys.
     """
     paths = layout(member.settings)
     timeout = member.settings.etcd_host_timeout
-    files = _read_files(host, config, expected_files(paths), timeout)
+    files = read_files(host, config, expected_files(paths), timeout)
     manifest = paths.apiserver_manifest
     if manifest not in files:
         return files, []
@@ -129,16 +129,16 @@ def _read_host(host: Host, config: Config, member: Member) -> tuple[dict[str, tu
         server = apiserver.parse_apiserver(files[manifest][1].decode(errors="replace"))
     except ValueError as error:
         return files, [f"{member.name}: the backup may lack the API server's encryption keys: {manifest}: {error}"]
-    if not server.encryption_config:
-        return files, []
-    path = to_host_path(server.mounts, server.encryption_config)
-    if path and (encryption := _read_files(host, config, (path,), timeout)):
-        return files | encryption, []
-    problem = f"{path or server.encryption_config} does not exist"
-    return files, [f"{member.name}: the backup lacks the API server's encryption keys: {problem}"]
+    config_path = to_host_path(server.mounts, server.encryption_config) if server.encryption_config else ""
+    if named := [path for path in (config_path, *server.token_key_files) if path and path not in files]:
+        files |= read_files(host, config, named, timeout)
+    if server.encryption_config and config_path not in files:
+        problem = f"{config_path or server.encryption_config} does not exist"
+        return files, [f"{member.name}: the backup lacks the API server's encryption keys: {problem}"]
+    return files, []
 
 
-def _read_files(host: Host, config: Config, paths: Sequence[str], timeout: float) -> dict[str, tuple[int, bytes]]:
+def read_files(host: Host, config: Config, paths: Sequence[str], timeout: float) -> dict[str, tuple[int, bytes]]:
     """Return mode and content of each file that exists, by path."""
     functions = load_scripts("ssh/failing.sh", "apply/data/host_files.sh", work="backup")
     script = "\n".join((functions, *(shell_call("show", path) for path in paths)))

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.apiserver.keys import read_contents
+from nornir_etcd.apply.data.apiserver_keys import read_contents
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import MemberState

@@ -7,11 +7,11 @@ import os
 import re
 import shutil
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from nornir_etcd.backups.archive import unpack_archive
 from nornir_etcd.backups.checksum import checksum_size
@@ -131,9 +131,15 @@ class UnpackedData:
         return self.database
 
     def read_backup(
-        self, settings: Settings, manifest: BackupManifest, begin: Callable[[int], Callable[[int], None]]
+        self,
+        settings: Settings,
+        manifest: BackupManifest,
+        begin: Callable[[int], Callable[[int], None]],
+        identities: Sequence[Any] = (),
     ) -> SnapshotUpload:
         """Download, unpack and verify a whole backup, unless that is already done. See `read_file` for `begin`.
+
+        The backup's key archive is only read with `identities`, its private keys.
 
         Raises:
             BackupError: the backup is damaged, the private key is wrong, the store does not work, or there is no space.
@@ -161,7 +167,9 @@ class UnpackedData:
                 yield len
 
         report_progress = begin(manifest.archive.size if manifest.archive else 0)
-        unpack_archive(backup_store(settings), manifest, _identity(settings), create_file, report_progress)
+        store = backup_store(settings)
+        identity = _identity(settings)
+        unpack_archive(store, manifest, identity, create_file, report_progress, key_archive_identities=identities)
         is_big_endian = False
         with file_errors(folder), suppress(ValueError):  # If it is no database, etcd's restore tool reports that.
             is_big_endian = read_meta(file_reader(file)).layout.is_big_endian

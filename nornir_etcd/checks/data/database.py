@@ -9,7 +9,7 @@ from nornir_etcd.etcd.answers import IGNORED_SLOWEST_SAMPLES, Quantile
 from nornir_etcd.etcd.metrics import BACKEND_COMMIT, WAL_FSYNC, slow_majority
 from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.model.ids import hexadecimal
-from nornir_etcd.plan.data import space
+from nornir_etcd.plan import space
 from nornir_etcd.report.figures import duration, plural, size
 from nornir_etcd.unknown import Maybe, Unknown
 

@@ -6,9 +6,10 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.etcd.answers import MemberStatus
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
+from nornir_etcd.plan import space
 from nornir_etcd.plan.corruption import corruption_evidence
-from nornir_etcd.plan.data import space
 from nornir_etcd.plan.data.compaction import compacted_revision, decide_compaction
+from nornir_etcd.plan.data.leftovers import disk_space_fault
 from nornir_etcd.plan.members.data_directory import rejoin_remedy
 
 GUIDE = "https://etcd.io/docs/v3.5/op-guide/maintenance/"
@@ -79,7 +80,7 @@ def defragment_remedy(member: MemberState, status: MemberStatus, facts: ClusterF
         if space.must_stop(status):
             return _adopt_first_remedy(status, ACCEPT_RESTART if restarts else "")
         return _etcdctl_remedy(DEFRAGMENT)
-    no_room = space.disk_space_fault(member, status)
+    no_room = disk_space_fault(member, status)
     if facts.is_maintained:
         return str(no_room or SEE_RUN)
     maintain = _maintain_remedy(facts.state, restarts=restarts)

@@ -7,7 +7,7 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.hosts import fitness, kubelet, network
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState, by_kubelet
 from nornir_etcd.etcd.wal import WAL_SEGMENT_BYTES
-from nornir_etcd.plan.data.space import expected_quota
+from nornir_etcd.plan.space import expected_quota
 from nornir_etcd.report.figures import size
 
 check = Checks()

@@ -16,9 +16,9 @@ from nornir_etcd.checks.kinds import (
 )
 from nornir_etcd.model.observation import MAX_CLOCK_OFFSET_SECONDS, ClockOffset
 from nornir_etcd.pki.authority import BACKDATE
-from nornir_etcd.plan.data.leftovers import room_remedy
-from nornir_etcd.plan.data.space import RESERVE_BYTES, expected_quota
+from nornir_etcd.plan.data.leftovers import RESERVE_BYTES, room_remedy
 from nornir_etcd.plan.deployment import images
+from nornir_etcd.plan.space import expected_quota
 from nornir_etcd.report.figures import DAY
 from nornir_etcd.unknown import Maybe, Unknown
 

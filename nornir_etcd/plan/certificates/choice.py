@@ -15,8 +15,6 @@ from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.endpoints import uses_this_cluster
 from nornir_etcd.plan.apiserver.reliance import apiserver_on
-from nornir_etcd.plan.data.restoration import Restoration
-from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Step
 from nornir_etcd.settings import Settings
 
@@ -47,14 +45,14 @@ def describe_next_ca(settings: Settings, store: StoreContent) -> str:
     return "a new CA"
 
 
-def first_cas(desired: DesiredState, state: ClusterState, store: StoreContent) -> FirstCas:
+def first_cas(state: ClusterState, store: StoreContent, *, is_restored: bool) -> FirstCas:
     """Return the CAs that a cluster still lacks. A cluster that is in use gets its own CA only from a rotation."""
     settings = state.members[0].settings
     if store.trust.signer != CLUSTER:
         return FirstCas((), uses_cluster_ca=False)
     is_missing = store.ca.certificate is None
     cluster_ca = Step("", Action.MAKE_CA, f"{settings.generate_certs_dir} has no CA, and no host has one")
-    if settings.etcd_ca == "cluster" or _may_have_clients(desired, state, store):
+    if settings.etcd_ca == "cluster" or _may_have_clients(state, store, is_restored=is_restored):
         return FirstCas((cluster_ca,) if is_missing else (), uses_cluster_ca=True)
     if is_missing and settings.etcd_ca == "intermediate":
         below = Step("", Action.MAKE_ETCD_CA, "etcd gets a new CA below the cluster's, and trusts no other")
@@ -63,7 +61,7 @@ def first_cas(desired: DesiredState, state: ClusterState, store: StoreContent) -
     return FirstCas((own,), uses_cluster_ca=makes_intermediate(settings, store))
 
 
-def _may_have_clients(desired: DesiredState, state: ClusterState, store: StoreContent) -> bool:
+def _may_have_clients(state: ClusterState, store: StoreContent, *, is_restored: bool) -> bool:
     """Whether etcd has had certificates, or clients may rely on it to trust the cluster's CA."""
     # If the cluster's CA signs, only the CAs of a backup come with a trust file.
     if store.leaves or store.client.certificate is not None or store.has_trust_file:
@@ -76,7 +74,7 @@ def _may_have_clients(desired: DesiredState, state: ClusterState, store: StoreCo
         return True
     if state.members[0].settings.etcd_ca == "dedicated":
         return False
-    return desired.find(Restoration) is not None or any(_has_own_client(member, state) for member in state.members)
+    return is_restored or any(_has_own_client(member, state) for member in state.members)
 
 
 def _has_own_client(member: MemberState, state: ClusterState) -> bool:

@@ -89,6 +89,7 @@ def plan_certificates(  # noqa: PLR0913 - the state, and what else the plan does
     bootstrap: Hosts = NO_HOSTS,
     moving: Hosts = NO_HOSTS,
     required: bool = False,
+    is_restored: bool = False,
 ) -> CertificatePlan:
     """Plan certificates for the controller's folder and for the hosts.
 
@@ -100,10 +101,11 @@ def plan_certificates(  # noqa: PLR0913 - the state, and what else the plan does
         moving: hosts whose member is about to get a new address in the live list.
         required: whether the plan has no other purpose. Otherwise, it continues without certificates of another tool
             that cannot be renewed.
+        is_restored: whether the cluster gets the data of an earlier one, whose clients may still exist.
     """
     if not state.cluster.managed:
         return plan_existing(desired, state, store, required=required)
-    new_cas = first_cas(desired, state, store)
+    new_cas = first_cas(state, store, is_restored=is_restored)
     refusals = (*_ca_refusals(state, store, new_cas), *_address_refusals(state, desired.scope - moving))
     issue = [] if refusals else list(new_cas.steps)
     place = list[Step]()

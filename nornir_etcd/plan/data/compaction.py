@@ -12,7 +12,7 @@ from typing import NamedTuple
 from nornir_etcd.etcd.flag_values import MODE, RETENTION
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.plan.data import space
+from nornir_etcd.plan import space
 from nornir_etcd.unknown import Unknown
 from nornir_etcd.util.quantities import parse_seconds
 

@@ -9,6 +9,8 @@ repaired (`*.broken`, server/storage/wal/repair.go).
 import posixpath
 import re
 
+from nornir_etcd.etcd.answers import MemberStatus
+from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import SpareFile
 from nornir_etcd.plan.data.sizes import mib
@@ -20,6 +22,8 @@ MAX_NAMED_FILES = 20
 """The maximum number of files that one remedy lists."""
 MIN_TOTAL_BYTES = 2**20
 """The total size in bytes below which leftover files are not worth mentioning."""
+RESERVE_BYTES = 128 * 2**20
+"""Bytes that must stay free beside the new file of a defragmentation: two segments of the growing WAL."""
 
 
 def leftovers(member: MemberState) -> list[SpareFile]:
@@ -67,3 +71,17 @@ def room_remedy(member: MemberState, otherwise: str, lacking: float | None = Non
     if lacking is None:
         return f"{remedy}; if that is not enough, {otherwise}"
     return remedy if sum(file.size for file in files) >= lacking else f"{remedy}; also {otherwise}"
+
+
+def disk_space_fault(member: MemberState, status: MemberStatus) -> Fault | None:
+    """Return a fault if the member's disk is known to lack space for the defragmented copy; otherwise None."""
+    volumes = member.host_details.volumes
+    if isinstance(volumes, Unknown):
+        return None
+    path = member.paths.data
+    free = volumes[path].free
+    needed = status.db_size_in_use + RESERVE_BYTES
+    if free >= needed:
+        return None
+    remedy = room_remedy(member, "free space there", needed - free)
+    return Fault(f"the defragmented copy needs {mib(needed)} in {path}, and only {mib(free)} are free", remedy)

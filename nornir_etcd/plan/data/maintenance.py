@@ -15,12 +15,13 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.rows import ScriptRows
 from nornir_etcd.model.state import ClusterState, is_blind, list_disagreement, no_quorum_refusal
 from nornir_etcd.pki.store_content import StoreContent
+from nornir_etcd.plan import space
 from nornir_etcd.plan.actions import DEFRAGMENTS, Action
 from nornir_etcd.plan.apiserver.reliance import apiservers_failing_without, is_used, single_member_apiservers
 from nornir_etcd.plan.corruption import corrupt_alarms
-from nornir_etcd.plan.data import space
 from nornir_etcd.plan.data.backup import snapshot_sender, with_backup_first
 from nornir_etcd.plan.data.compaction import compacted_revision, decide_compaction
+from nornir_etcd.plan.data.leftovers import disk_space_fault
 from nornir_etcd.plan.data.offline import gets_tool, tool_obstacle
 from nornir_etcd.plan.data.sizes import mib
 from nornir_etcd.plan.deployment.origin import data_elsewhere
@@ -202,7 +203,7 @@ def _space_obstacle(member: MemberState, status: MemberStatus) -> Fault | None:
         return elsewhere
     if isinstance(volumes, Unknown):
         return Fault(f"the free space of {member.paths.data} is not known: {volumes.reason}")
-    return space.disk_space_fault(member, status)
+    return disk_space_fault(member, status)
 
 
 def _request_host(state: ClusterState) -> str:

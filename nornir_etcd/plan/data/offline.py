@@ -8,8 +8,8 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.rows import ScriptRows
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.data.space import is_unfinished
 from nornir_etcd.plan.deployment.stopped import masked_unit_fault
+from nornir_etcd.plan.space import is_unfinished
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.stop_start import stop_start_for
 from nornir_etcd.unknown import Maybe, Unknown

@@ -39,6 +39,7 @@ from nornir_etcd.plan.data.disks import (
     startable_members,
 )
 from nornir_etcd.plan.data.progress import RECOVERY_TOKEN_PREFIX, replaced_tokens, replacement_work, restored_tokens
+from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.deployment.images import pull_steps
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.gate.question import SEE_VERIFY
@@ -46,7 +47,7 @@ from nornir_etcd.plan.members.data_directory import lacks_log
 from nornir_etcd.plan.members.planner import hosts_to_join, plan_members
 from nornir_etcd.plan.mounts import unmounted_data
 from nornir_etcd.plan.quorum import login_refusal, runtime_refusal
-from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves, steps
+from nornir_etcd.plan.step import Consent, Plan, Step, Waves, loss_consents, ordered_waves, steps
 from nornir_etcd.unknown import Unknown
 
 RESTORE_REMEDY = "restore a backup with `nornir-etcd restore`"
@@ -136,6 +137,9 @@ def _plan_rebuild(desired: DesiredState, state: ClusterState, source: SourceDisk
     if source.disk.log.damage and desired.get(Recovery).write_again:
         missing += " that could not be written again"
     joining = [host.name for host in readable if host is not member]
+    restoration = desired.find(Restoration)
+    losses = restoration.losses if restoration else ()
+    consequence = "; ".join((_consequence(desired, state, source), *(loss.reason for loss in losses)))
     return Plan(
         waves=(
             *first,
@@ -146,7 +150,7 @@ def _plan_rebuild(desired: DesiredState, state: ClusterState, source: SourceDisk
         notes=(f"{' and '.join(joining)} would then join the new cluster",) if joining else (),
         again=True,
         horizon=len(first) or None,  # The logs may grow until all members have stopped.
-        consents=(Consent("restore", state.name, _consequence(desired, state, source)),),
+        consents=(*loss_consents(state.name, losses), Consent("restore", state.name, consequence)),
         lasting=((start, f"{missing} were lost (number unknown)"),) if missing else (),
     )
 

@@ -26,11 +26,11 @@ from nornir_etcd.plan.data.restoration import REVISION_BUMP, Restoration
 from nornir_etcd.plan.data.restore_ca import ca_step
 from nornir_etcd.plan.data.restore_notes import consequence, notes_beforehand
 from nornir_etcd.plan.data.restore_transfer import space_refusals, transfer_notes
-from nornir_etcd.plan.data.space import expected_quota
 from nornir_etcd.plan.deployment import ansible_role, images, releases
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.quorum import runtime_refusal
-from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves, steps
+from nornir_etcd.plan.space import expected_quota
+from nornir_etcd.plan.step import Consent, Plan, Step, Waves, loss_consents, ordered_waves, steps
 from nornir_etcd.plan.unlisted import unlisted_remedy
 from nornir_etcd.unknown import Unknown
 
@@ -110,7 +110,7 @@ def plan_restore(desired: DesiredState, state: ClusterState, store: StoreContent
         return Plan(refusals=(newer,))
     new_ca = ca_step(state, store, restoration)
     is_adopted = new_ca is not None and new_ca.action is Action.ADOPT_CA
-    certificates = CertificatePlan() if is_adopted else plan_certificates(desired, state, store)
+    certificates = CertificatePlan() if is_adopted else plan_certificates(desired, state, store, is_restored=True)
     if new_ca:  # The next plan will have the cluster's CAs.
         issue = tuple(step for step in certificates.issue if step.action not in {Action.MAKE_CA, Action.MAKE_ETCD_CA})
         certificates = certificates._replace(issue=issue, refusals=())
@@ -145,15 +145,9 @@ def _plan_data(desired: DesiredState, state: ClusterState, restoration: Restorat
     swapping = _swap_data_waves(state, restoration, before, replaced, lacking) if replaced else before
     waves = (*swapping, *_finishing_waves(state, restoration, members, stops_clients=bool(replaced)))
     consent = Consent("restore", state.name, consequence(desired, state, restoration), notes)
-    return Plan(tuple(filter(None, waves)), notes=notes, consents=(*_loss_consents(state, restoration), consent))
-
-
-def _loss_consents(state: ClusterState, restoration: Restoration) -> Iterator[Consent]:
-    """Yield one consent for all losses, unless the restore has begun: etcd may be down until it continues."""
-    if restoration.losses and not progress.is_continued(state, restoration.token):
-        text = "; ".join(loss.reason for loss in restoration.losses)
-        remedies = dict.fromkeys(loss.remedy for loss in restoration.losses if loss.remedy)
-        yield Consent("loss", state.name, text, remedy="; ".join(remedies))
+    # A restore that has begun is not held up, because etcd may be down until it continues.
+    losses = () if progress.is_continued(state, restoration.token) else loss_consents(state.name, restoration.losses)
+    return Plan(tuple(filter(None, waves)), notes=notes, consents=(*losses, consent))
 
 
 def _finishing_waves(

@@ -46,7 +46,7 @@ def with_key_plan(
     planned = {server.host: encryption_additions(counts, server, files.get(server.host), saved) for server in servers}
     additions = {host: added for host, added in planned.items() if isinstance(added, KeyAdditions) and added.text}
     unreadable = tuple(unreadable_values(counts, servers, saved, planned))
-    warnings = list(unchecked_values(counts, servers))
+    warnings = [*restoration.key_warnings, *unchecked_values(counts, servers)]
     if unreadable:
         warnings.append("an API server cannot list such objects until it has their key, or `etcdctl del` deletes them")
     restoration = restoration._replace(

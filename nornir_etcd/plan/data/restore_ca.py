@@ -8,14 +8,12 @@ from collections.abc import Iterable
 
 from nornir_etcd.model.key_files import ca_fingerprints
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.store_content import StoreContent
-from nornir_etcd.plan.access import access_refusal
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.copies import is_new
 from nornir_etcd.plan.data.restoration import Restoration
-from nornir_etcd.plan.step import Plan, Step
+from nornir_etcd.plan.step import Step
 
 
 def ca_step(state: ClusterState, store: StoreContent, restoration: Restoration) -> Step | None:
@@ -27,17 +25,12 @@ def ca_step(state: ClusterState, store: StoreContent, restoration: Restoration) 
         if store.known:
             reason = f"the hosts have a new CA for etcd: {store.directory} gets it, and keeps the old one"
         return Step(source.name, Action.ADOPT_CA, reason)
-    if restoration.cas and not store.known:
+    # With the other cluster's CA, every client of a new copy could read the original too.
+    is_copy = restoration.manifest is not None and restoration.manifest.cluster != state.name
+    has_certificates = any(member.host.has(member.paths.trusted_ca) for member in state.members)
+    if restoration.cas and not store.known and (has_certificates or not is_copy):
         return Step("", Action.RESTORE_CAS, "to give the controller the cluster's CAs from the backup")
     return None
-
-
-def restore_access_refusal(state: ClusterState, planned: Plan) -> Refusal | None:
-    """Return the refusal if etcd denies the controller access, unless the restore gives it the hosts' CA first."""
-    gets_ca = any(step.action is Action.ADOPT_CA for step in planned.steps)
-    if gets_ca or (planned.refusals and hosts_with_other_ca(state)):
-        return None
-    return access_refusal(state, planned, replaces_data=True)
 
 
 def hosts_with_other_ca(state: ClusterState, known: Iterable[bytes] = ()) -> list[MemberState]:

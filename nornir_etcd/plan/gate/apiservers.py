@@ -13,10 +13,10 @@ from nornir_etcd.plan.actions import Action, Disturbance
 from nornir_etcd.plan.apiserver.availability import Availability
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions, is_update_requested
 from nornir_etcd.plan.apiserver.reliance import single_member_apiservers
-from nornir_etcd.plan.data.space import justifies_restart
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.gate.machine import lost_api
 from nornir_etcd.plan.gate.question import NOT_DONE, Objection, Question
+from nornir_etcd.plan.space import justifies_restart
 from nornir_etcd.plan.step import Plan, Step
 
 CODE = "apiserver.last"

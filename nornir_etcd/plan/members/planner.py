@@ -91,8 +91,8 @@ def plan_members(desired: DesiredState, state: ClusterState, store: StoreContent
         notes.append(f"{state.name}: needs confirmation: one more failure would stop the cluster during {narrow}")
     first = [wave for wave in (_disarm_steps(state), awaiting) if wave]
     leader = _answering_leader(state, entries)
-    blocks = [tuple((step,) for step in steps_of(stage, leader)) for stage in sequence]
-    marks, blocks = with_endpoint_updates(desired, state, sequence, blocks)
+    staged = [tuple((step,) for step in steps_of(stage, leader)) for stage in sequence]
+    marks, blocks = with_endpoint_updates(desired, state, sequence, staged)
     preparing += marks
     return Plan(
         waves=(*first, *preparing, *(wave for block in blocks for wave in block)),
@@ -264,9 +264,8 @@ def _preparation_waves(
     # A member that moves gets its new files when its peers connect to its new address.
     placing = tuple(step for step in certificates.place if step.host not in moving)
     refusals = [*certificates.refusals, *releases.version_refusals(state, joining=True)]
-    return ordered_waves(
-        certificates.issue, [images.pull_steps(state, joining), placing, certificates.clients]
-    ), refusals
+    waves = ordered_waves(certificates.issue, [images.pull_steps(state, joining), placing, certificates.clients])
+    return waves, refusals
 
 
 def _consents(state: ClusterState, changes: Sequence[MembershipChange], narrow: str) -> Iterator[Consent]:

@@ -157,7 +157,7 @@ def _revisions_of_target(
 def without_earlier_deletions(
     accident: Mapping[ObjectId, DeletedObject], in_history: Mapping[ObjectId, DeletedObject], target: ObjectId
 ) -> dict[ObjectId, DeletedObject]:
-    """Return the accident that a chosen backup shows, and skip what etcd's history shows to have been deleted earlier."""
+    """Return the accident that a chosen backup shows. What etcd's history shows to be deleted earlier is skipped."""
     in_backup = accident.get(target)
     known = in_history.get(target)
     has_all_content = known and in_backup and known.created == in_backup.created and not known.is_terminating

@@ -17,10 +17,9 @@ _RBAC_RESOURCES = frozenset({"roles", "clusterroles", "rolebindings", "clusterro
 
 
 def grants_access(name: ObjectId) -> bool:
-    """Return whether an object is a role, its binding, or a token of kubeadm. Other tokens do not become valid again."""
-    is_token = (name.resource, name.namespace) == ("secrets", "kube-system") and name.name.startswith(
-        "bootstrap-token-"
-    )
+    """Return whether an object is a role, its binding, or a token of kubeadm. Other tokens stay invalid."""
+    is_system_secret = (name.resource, name.namespace) == ("secrets", "kube-system")
+    is_token = is_system_secret and name.name.startswith("bootstrap-token-")
     return is_token or name.resource in _RBAC_RESOURCES
 
 

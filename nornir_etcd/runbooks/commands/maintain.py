@@ -26,8 +26,8 @@ from nornir_etcd.plan import guards
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.compaction import is_near_quota
 from nornir_etcd.plan.data.maintenance import Maintenance, hosts_to_stop, plan_maintenance
-from nornir_etcd.plan.data.space import nospace_alarms
 from nornir_etcd.plan.planner import Planner
+from nornir_etcd.plan.space import nospace_alarms
 from nornir_etcd.plan.start.verdict import needed_trial
 from nornir_etcd.report.model import ClusterReport, Finding
 from nornir_etcd.report.usage.text import usage_sentence

@@ -10,12 +10,14 @@ from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.model.unfinished import ALL_WORK
 from nornir_etcd.observe.disks import observe_raft_logs
+from nornir_etcd.observe.v2_keys import observe_v2_keys
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.access import access_refusal
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
 from nornir_etcd.plan.data.disks import Recovery, disk_lines, newest_disk
 from nornir_etcd.plan.data.recovery import plan_recovery, rebuilt_member
 from nornir_etcd.plan.data.restoration import Restoration
+from nornir_etcd.plan.data.v2_loss import v2_losses
 from nornir_etcd.plan.instructions.data import recovery_instructions
 from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
@@ -56,7 +58,11 @@ def read_recovery_sources(situation: Situation) -> Situation:
     recovery = situation.desired.get(Recovery)
     source = newest_disk(situation.state, recovery)
     if source is not None:
-        situation = situation.with_inputs(Restoration(f"the data of {source.member.name}", source.token, 0, ""))
+        # Only the plan that stops the members asks for consent. After it, none of them answers.
+        is_asked = not is_live and not any(member.is_stopped for member in situation.state.members)
+        losses = v2_losses(observe_v2_keys(situation.nr, situation.state)) if is_asked else ()
+        name = f"the data of {source.member.name}"
+        situation = situation.with_inputs(Restoration(name, source.token, 0, "", losses=losses))
     if is_live and situation.notes:  # The first notes stay, because the disks have changed once the new cluster runs.
         return situation
     return replace(situation, notes=tuple(disk_lines(situation.state, recovery)))

@@ -31,13 +31,15 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.unfinished import ALL_WORK
 from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.observe.restore_target import read_restore_target
+from nornir_etcd.observe.v2_keys import observe_v2_keys
 from nornir_etcd.plan import guards
+from nornir_etcd.plan.access import restore_access_refusal
 from nornir_etcd.plan.data.abort import plan_abort
 from nornir_etcd.plan.data.progress import backup_being_restored
 from nornir_etcd.plan.data.restoration import Restoration, RestoreTarget
 from nornir_etcd.plan.data.restore import data_to_restore, plan_restore, unpacked_restoration
-from nornir_etcd.plan.data.restore_ca import restore_access_refusal
 from nornir_etcd.plan.data.restore_notes import backup_age
+from nornir_etcd.plan.data.v2_loss import v2_losses
 from nornir_etcd.plan.instructions.data import restore_instructions
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.report.figures import plural
@@ -116,7 +118,8 @@ def find_data_to_restore(situation: Situation) -> Situation:
         if restoration is None:
             restoration = choose(_read_snapshot(situation) if source.file else _choose_backup(situation))
             if restoration.sha256:  # Otherwise the data is only on the hosts.
-                restoration = with_keys(situation, restoration)
+                losses = v2_losses(observe_v2_keys(situation.nr, situation.state), restoration.manifest)
+                restoration = with_keys(situation, restoration._replace(losses=losses))
     except NornirEtcdError as error:
         if unpacked is None:
             return replace(situation, blocked=(Refusal.of("restore.source", error).under(situation.cluster.name),))

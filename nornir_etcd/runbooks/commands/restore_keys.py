@@ -1,9 +1,12 @@
 """Finds out before a restore which keys and CAs the backup has, and which of them the cluster lacks."""
 
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
+from typing import Any
 
-from nornir_etcd.apply.apiserver.keys import check_script, read_key_files
+from nornir_etcd.apply.data.apiserver_keys import check_script, read_key_files
+from nornir_etcd.apply.data.keyring import find_identities, locked_text
 from nornir_etcd.apply.data.unpacked import UnpackedData
 from nornir_etcd.apply.deployment.writable import unwritable_refusals
 from nornir_etcd.backups.catalogue import read_test_restore_result
@@ -46,8 +49,13 @@ def with_keys(situation: Situation, restoration: Restoration) -> Restoration:
         return restoration
     data = situation.desired.get(UnpackedData)
     counts: tuple[EncryptionCount, ...] = ()
+    manifest = restoration.manifest
+    identities = find_identities(situation.nr, situation.cluster, manifest) if manifest and needs_files else []
+    if isinstance(identities, Unknown):  # A lost key must not cost more than a backup without these files.
+        restoration = restoration._replace(key_warnings=(f"{restoration.name}: {locked_text(identities)}",))
+        identities = []
     try:
-        counts = _read_data(situation, restoration, needs_files=needs_files)
+        counts = _read_data(situation, restoration, identities, needs_files=needs_files)
     except (BackupError, OSError) as error:
         if needs_files and not is_confirmed and data.database is None:
             raise
@@ -64,7 +72,9 @@ def with_keys(situation: Situation, restoration: Restoration) -> Restoration:
     return restoration._replace(key_refusals=tuple(unwritable_refusals(situation.nr, scripts)))
 
 
-def _read_data(situation: Situation, restoration: Restoration, *, needs_files: bool) -> tuple[EncryptionCount, ...]:
+def _read_data(
+    situation: Situation, restoration: Restoration, identities: Sequence[Any], *, needs_files: bool
+) -> tuple[EncryptionCount, ...]:
     """Return how the values are encrypted, as the backup's test restore has counted, or else by reading all data.
 
     With `needs_files`, the backup is unpacked in either case. The restore uses this copy too.
@@ -79,7 +89,7 @@ def _read_data(situation: Situation, restoration: Restoration, *, needs_files: b
             restore_result = read_test_restore_result(backup_store(settings), manifest.backup)
             counts = restore_result.encryption if restore_result else None
         if needs_files or counts is None:
-            data.read_backup(settings, manifest, begin)
+            data.read_backup(settings, manifest, begin, identities)
     if counts is None and data.database:
         return count_encryption(data.database.snapshot, begin(restoration.size))
     return counts or ()

@@ -9,7 +9,7 @@ import pytest
 import nornir_etcd
 from nornir_etcd.engine import reading
 from nornir_etcd.model.in_place import FLAGS
-from nornir_etcd.plan.data.space import expected_quota
+from nornir_etcd.plan.space import expected_quota
 from nornir_etcd.report.members import member_reports
 from nornir_etcd.settings import Settings
 from nornir_etcd.unknown import NOT_READ, Unknown

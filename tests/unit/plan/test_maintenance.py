@@ -14,8 +14,8 @@ from nornir_etcd.apply.data.diversion import client_addresses
 from nornir_etcd.etcd.answers import Alarm, HashKv, MemberInfo
 from nornir_etcd.model.observation import Process, Volume
 from nornir_etcd.model.state import cluster_state
+from nornir_etcd.plan import space
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.data import space
 from nornir_etcd.plan.data.backup_reason import OwnBackups
 from nornir_etcd.plan.data.maintenance import Maintenance, step_refusal
 from nornir_etcd.plan.members.leaders import Leaders, balance_leaders

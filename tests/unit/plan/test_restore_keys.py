@@ -82,7 +82,9 @@ def written(files: KeyFiles, saved: SavedKeys, *counts: EncryptionCount) -> dict
     assert not restoration.losses
     additions = restoration.key_additions[HOST]
     edited = edited_files(files, additions, saved)
-    after = KeyFiles(PATHS, edited.get(PATHS.apiserver_stopped, files.manifest.encode()).decode(), {**files.contents, **edited})
+    after = KeyFiles(
+        PATHS, edited.get(PATHS.apiserver_stopped, files.manifest.encode()).decode(), {**files.contents, **edited}
+    )
     assert not edited_files(after, additions, saved)
     assert not restoring(after, saved, *counts).key_additions
     assert OLD not in repr((restoration, saved, after, planned(running(), restoration)))
@@ -136,13 +138,20 @@ UNMOUNTED = replace(host(), manifest=KUBEADM.replace(f"mountPath: {PKI}", "mount
         (host(), SavedKeys(), row(), "add the aesgcm key old"),
         (host(), backup(config(key("old", "c2hvcnQ="))), row(), "add the aesgcm key old"),
         (host(), backup(config({"kms": {"name": "vault"}})), row("vault", "kms"), "add the KMS plugin vault"),
-        (host(config(key("old", NEW, "aescbc"))), backup(config(key("old", OLD, "aescbc"))), row("old", "aescbc"), "rename"),
+        (
+            host(config(key("old", NEW, "aescbc"))),
+            backup(config(key("old", OLD, "aescbc"))),
+            row("old", "aescbc"),
+            "rename",
+        ),
         (host(ALIASED), backup(config(key("old", OLD))), row(), "without aliases"),
         (UNMOUNTED, backup(config(key("old", OLD))), row(), "a file that it mounts"),
     ],
     ids=["bare", "invalid-key", "kms", "aescbc-namesake", "aliases", "not-mounted"],
 )
-def test_what_stays_unreadable_is_a_loss(files: KeyFiles, saved: SavedKeys, needed: EncryptionCount, remedy: str) -> None:
+def test_what_stays_unreadable_is_a_loss(
+    files: KeyFiles, saved: SavedKeys, needed: EncryptionCount, remedy: str
+) -> None:
     restoration = restoring(files, saved, needed)
     (loss,) = restoration.losses
     assert (loss.problem, loss.remedy) == (Mentions("unreadable", "secrets (12)", HOST), Mentions(remedy))
@@ -188,7 +197,9 @@ def test_a_file_with_the_private_token_key_is_not_edited() -> None:
     private = host(public_key=PRIVATE)
     assert [loss.remedy for loss in restoring(private, saved).losses] == [Mentions("openssl pkey", "second")]
     second = f"    - --service-account-key-file={PKI}/more.pub\n    - --secure-port"
-    followed = KeyFiles(PATHS, KUBEADM.replace("    - --secure-port", second), {SA: PRIVATE, f"{PKI}/more.pub": NEW_PEM})
+    followed = KeyFiles(
+        PATHS, KUBEADM.replace("    - --secure-port", second), {SA: PRIVATE, f"{PKI}/more.pub": NEW_PEM}
+    )
     assert list(written(followed, saved)) == [f"{PKI}/more.pub"]
 
 

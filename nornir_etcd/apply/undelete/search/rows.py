@@ -57,7 +57,7 @@ def object_rows(items: Iterable[UndeleteItem], findings: SearchResult) -> list[O
 
 
 def search_notes(items: Iterable[UndeleteItem], findings: SearchResult) -> list[str]:
-    """Return the search's notes on its sources, and warnings about what these cannot show, to read before confirming."""
+    """Return the search's notes on its sources, and warnings about what these cannot show."""
     notes = list(findings.notes)
     planned = list(filter(None, (findings.objects.get(item.id) for item in items if item.state == "planned")))
     exclude = f"skip such objects with {argument('exclude')}"

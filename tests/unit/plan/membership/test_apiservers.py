@@ -118,7 +118,7 @@ def test_api_servers_change_once_after_the_join_and_before_the_removal() -> None
     assert done == forecast
     assert done.index("master-4/promote-member") < done.index("master-1/replace-etcd-servers")
     assert done.index("master-3/replace-etcd-servers") < done.index("master-3/remove-member")
-    assert (sorted(world.restarted), world.lists()) == ([1, 2, 3], dict.fromkeys((1, 2, 3), {M1, M2, M4}))
+    assert (sorted(world.restarted), world.lists()) == ([1, 2, 3], {key: {M1, M2, M4} for key in (1, 2, 3)})
     assert etcd_servers(world.config) == [M1, M2, M4]
 
 
@@ -207,7 +207,7 @@ def test_an_api_server_whose_member_is_dead_is_repaired_first_and_nothing_is_ask
 def test_an_api_server_gets_other_members_before_its_only_one_moves() -> None:
     world = World(3, (1, 2, 3), moved=(3,)).serve({1: M3, 2: ALL})
     assert run(world).how == "done"
-    assert world.lists() == dict.fromkeys((1, 2), {M1, M2, MOVED})
+    assert world.lists() == {key: {M1, M2, MOVED} for key in (1, 2)}
 
 
 def test_a_loopback_address_at_which_the_member_does_not_listen_is_another_etcds() -> None:

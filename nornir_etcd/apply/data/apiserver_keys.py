@@ -4,7 +4,7 @@ from collections.abc import Collection, Mapping
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.data.host_files import _read_files
+from nornir_etcd.apply.data.host_files import read_files
 from nornir_etcd.apply.task_host import write_to_host
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster
@@ -36,7 +36,7 @@ def read_key_files(task: Task, cluster: Cluster) -> KeyFiles:
 def read_contents(task: Task, cluster: Cluster, paths: Collection[str]) -> dict[str, bytes]:
     """Return the content of those of these files that exist on the task's host, by path."""
     timeout = cluster.member(task.host.name).settings.etcd_host_timeout
-    files = _read_files(task.host, task.nornir.config, tuple(paths), timeout)
+    files = read_files(task.host, task.nornir.config, tuple(paths), timeout)
     return {path: content for path, (_, content) in files.items()}
 
 

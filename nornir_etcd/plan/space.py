@@ -7,11 +7,8 @@ from nornir_etcd.etcd.flags import REQUEST_BYTES
 from nornir_etcd.etcd.numbers import quota_in
 from nornir_etcd.etcd.versions import DEFRAGMENT, SUPPORTED, has_feature, parse_version, version_or_none
 from nornir_etcd.model.cluster import quorum
-from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.plan.data.leftovers import room_remedy
-from nornir_etcd.plan.data.sizes import mib
 from nornir_etcd.unknown import Maybe, Unknown
 
 FULL_PERCENT = 90
@@ -23,8 +20,6 @@ CRITICAL_PERCENT = 95
 """The share of the quota from which the size is critical. The rest fills up quickly, and then writes fail (NOSPACE)."""
 MIN_FREE_PERCENT = 10
 """The free percentage of a database file that justifies defragmenting near the quota. The value is our own choice."""
-RESERVE_BYTES = 128 * 2**20
-"""Bytes that must stay free beside the new file of a defragmentation: two segments of the growing WAL."""
 
 
 def expected_quota(member: MemberState, state: ClusterState) -> Maybe[int]:
@@ -125,20 +120,6 @@ def must_stop(status: MemberStatus) -> bool:
 def is_unfinished(member: MemberState) -> bool:
     """Whether a run has begun to stop a member for its defragmentation, and has not seen it answer again."""
     return member.host.has(member.paths.defragmenting) and (member.has_definition or member.is_taken_out)
-
-
-def disk_space_fault(member: MemberState, status: MemberStatus) -> Fault | None:
-    """Return a fault if the member's disk is known to lack space for the defragmented copy; otherwise None."""
-    volumes = member.host_details.volumes
-    if isinstance(volumes, Unknown):
-        return None
-    path = member.paths.data
-    free = volumes[path].free
-    needed = status.db_size_in_use + RESERVE_BYTES
-    if free >= needed:
-        return None
-    remedy = room_remedy(member, "free space there", needed - free)
-    return Fault(f"the defragmented copy needs {mib(needed)} in {path}, and only {mib(free)} are free", remedy)
 
 
 def nospace_alarms(state: ClusterState) -> set[int]:
