@@ -1,6 +1,7 @@
 """Creates and updates workspaces: the folders with a user's inventory, templates and runbooks."""
 
 import os
+import re
 from codecs import BOM_UTF8
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
@@ -112,12 +113,18 @@ def create_workspace(directory: Path, files: Mapping[str, str] | None = None) ->
 
 
 def is_workspace(directory: Path) -> bool:
-    """Return whether a folder has both config.yaml and inventory/. Other projects have a config.yaml too."""
-    return (directory / "config.yaml").is_file() and (directory / "inventory").is_dir()
+    """Return whether a folder has a config.yaml and an inventory. Other projects have a config.yaml too."""
+    config = directory / "config.yaml"
+    if not config.is_file():
+        return False
+    return (directory / "inventory").is_dir() or re.search(rb"(?m)^inventory:", _read_normalized(config)) is not None
 
 
 def plan_update(directory: Path) -> WorkspaceUpdate:
     """Return the changes that would update a workspace to this release. Files that the user deleted stay deleted."""
+    own = _own_files(directory)
+    if not (directory / "inventory").is_dir():  # The user has laid it out, so the shipped files would not fit.
+        return own
     files = _shipped_files()
     present = {name: _read_normalized(directory / name) for name in files if (directory / name).is_file()}
     released = [line.split() for line in _RELEASED.read_text(encoding="utf-8").splitlines() if line[0] != "#"]
@@ -128,7 +135,6 @@ def plan_update(directory: Path) -> WorkspaceUpdate:
     removed = {name for release, _, name in released if release == newest} - present.keys()
     absent = [name for name in files if name not in removed and not os.path.lexists(directory / name)]
     outdated = [name for name in present if present[name] != files[name]]
-    own = _own_files(directory)
     return WorkspaceUpdate(
         new={name: files[name] for name in absent} | own.new,
         updates={name: files[name] for name in outdated if name in unchanged} | own.updates,

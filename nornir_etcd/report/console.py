@@ -322,10 +322,13 @@ def certificate_table(
 ) -> tuple[list[str], list[list[str]]]:
     """Return the headings and rows of the table of certificates.
 
-    Without `each_port`, a port only gets a row if the certificate that it serves is in none of its member's files.
+    Without `each_port`, a port only gets a row if the certificate that it serves is in none of its member's files. A
+    CA that follows a certificate in its file only gets a row if no other file has it.
     """
     ports = ("client", "peer")
     in_files = {(owner, certificate.serial) for owner, certificate in cluster.owned if certificate.place not in ports}
+    chains = {(owner, certificate.place) for owner, certificate in cluster.owned if not certificate.is_ca}
+    cas = {certificate.serial for owner, certificate in cluster.owned if (owner, certificate.place) not in chains}
     rows = [
         [
             owner,
@@ -341,6 +344,7 @@ def certificate_table(
         ]
         for owner, certificate in cluster.owned
         if each_port or certificate.place not in ports or (owner, certificate.serial) not in in_files
+        if each_port or (owner, certificate.place) not in chains or certificate.serial not in cas
     ]
     headings = ["owner", "port or file", "subject", "names", "usages", "issuer", "serial", "until", "left", "served on"]
     return headings, rows

@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from datetime import datetime, timedelta, timezone
 from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 from uuid import uuid4
 
@@ -33,12 +34,20 @@ from tests.contract.readings import stored
 
 pytestmark = pytest.mark.contract
 WIDGETS = "widgets.example.com"
+SHOP = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}, "spec": {"text": "first"}}
 CATALOGUE = Catalogue(
     (
         Resource("", "v1", "namespaces", "Namespace", is_namespaced=False),
         Resource("example.com", "v1", "widgets", "Widget", is_namespaced=True),
+        Resource("rbac.authorization.k8s.io", "v1", "rolebindings", "RoleBinding", is_namespaced=True),
     )
 )
+
+
+def read_built_in(name: ObjectId, value: bytes, _version: str) -> Any:
+    """Read a namespace or a RoleBinding, which are JSON here too. tests/kubernetes has the real decoder."""
+    assert not name.is_custom
+    return json.loads(value)
 
 
 class Story:
@@ -62,7 +71,8 @@ class Story:
         return self.client.put(key, json.dumps({"spec": {"renewTime": format_exact_time(self.now)}})).header.revision
 
     def key(self, name: str) -> bytes:
-        return ObjectId(WIDGETS, self.bodies[name]["metadata"]["namespace"], name).key(self.prefix)
+        resource = "rolebindings" if name.startswith("grant") else WIDGETS
+        return ObjectId(resource, self.bodies[name]["metadata"]["namespace"], name).key(self.prefix)
 
     def create(self, name: str, spec: str = "first", owner: str = "", namespace: str = "shop") -> None:
         fields = {
@@ -72,6 +82,8 @@ class Story:
             "creationTimestamp": format_exact_time(self.now),
         }
         kind = {"apiVersion": "example.com/v1", "kind": "Widget"}
+        if name.startswith("grant"):
+            kind = {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding"}
         if owner:
             fields["ownerReferences"] = [{**kind, "name": owner, "uid": self.bodies[owner]["metadata"]["uid"]}]
         self.bodies[name] = {**kind, "metadata": fields}
@@ -101,7 +113,7 @@ class Story:
     def find(self, words: str = "shop", **options: Any) -> SearchResult:
         request = UndeleteRequest(parse_targets(words, "shop"), "shop", **options)
         with self.source("history", database(self.client)) as cluster:
-            reader = ObjectReader(CATALOGUE, pytest.fail, lambda: None)
+            reader = ObjectReader(CATALOGUE, lambda: SimpleNamespace(read=read_built_in), lambda: None)
             return find_objects(cluster, reader, request, lambda: self.backups)
 
     def listed(self) -> list[str]:
@@ -151,7 +163,7 @@ def test_no_backup_or_compaction_hides_an_object_or_what_it_owned(story: Story, 
     assert story.listed() == ["db", "password"]
     row = rows(findings)["db"]
     is_stale = sequel.startswith("compact")
-    assert ("revoked" in str(search_notes(items(findings), findings))) == is_stale
+    assert ("from before the deletion" in str(search_notes(items(findings), findings))) == is_stale
     if is_stale:
         assert row.content_at < deleted_at < row.deleted_before
     else:
@@ -214,6 +226,49 @@ def test_older_deletions_are_named_and_a_day_of_backups_is_enough(story: Story) 
     assert specs(story.find("widget/last-week")) == {"last-week": "first"}
     story.create("today")
     assert specs(story.find()) == {"today": "first"}, "a second run must not reach further back"
+
+
+def delete_namespace(story: Story, *names: str) -> None:
+    """Delete it as Kubernetes does: it is marked first, and goes after its objects."""
+    key = ObjectId("namespaces", "", "shop").key(story.prefix)
+    story.client.put(
+        key, json.dumps(SHOP | {"metadata": {"name": "shop", "deletionTimestamp": "2027-01-01T00:00:00Z"}})
+    )
+    story.wait(seconds=5)
+    story.delete(*names)
+    story.client.delete(key)
+
+
+@pytest.mark.parametrize("accident", [Story.delete, delete_namespace])
+@pytest.mark.parametrize("seconds", [1, 30, 600])
+def test_a_revoked_grant_stays_deleted_unless_it_is_named(story: Story, accident: Any, seconds: int) -> None:
+    story.client.put(ObjectId("namespaces", "", "shop").key(story.prefix), json.dumps(SHOP))
+    for name in ("grant-revoked", "obsolete", "db", "grant-needed", "web"):
+        story.create(name)
+    story.wait(seconds=60)
+    story.delete("obsolete")
+    story.wait(seconds=60)
+    story.delete("grant-revoked")
+    story.wait(seconds=seconds)
+    accident(story, "db", "grant-needed", "web")
+    findings = story.find()
+    assert specs(findings).keys() - {"shop"} == {"db", "grant-needed", "web"}
+    assert "undelete rolebindings/grant-revoked " in rows(findings)["grant-revoked"].remedy
+    assert "grant-revoked" in specs(story.find("rolebindings/grant-revoked"))
+
+
+@pytest.mark.parametrize("source", [None, "newest"])
+def test_a_backup_from_before_the_accident_brings_back_no_grant_and_says_so(story: Story, source: str | None) -> None:
+    for name in ("grant-revoked", "db"):
+        story.create(name)
+    story.save()
+    story.delete("grant-revoked")
+    story.wait(minutes=20)
+    story.delete("db")
+    story.compact()
+    findings = story.find(source=source)
+    assert specs(findings).keys() == {"db"}
+    assert "granting access" in str(search_notes(items(findings), findings))
 
 
 def test_one_command_brings_back_many_older_deletions(story: Story) -> None:

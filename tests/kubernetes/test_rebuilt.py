@@ -115,7 +115,7 @@ def test_a_new_workspace_refuses_a_loss_and_its_steps_avoid_it(plane: Plane) -> 
     before = checksums(plane)
 
     refused = plane.workspace.run(*bare)
-    (refusal,) = refused.cluster["refusals"]
+    (refusal,) = refused.cluster["refused"]
     assert (refusal["code"], refused.cluster["plan"], checksums(plane)) == ("confirm.loss", [], before)
     assert refusal["remedy"] == Mentions("add the aesgcm key key1", "add the flag", "--accept-loss")
 

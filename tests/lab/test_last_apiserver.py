@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.model.kubeadm_config import etcd_servers, image_tag
+from tests.faults.boundaries import Watched
 from tests.faults.faults import wait_for
 from tests.lab import apiserver, databases
 from tests.lab.host_files import CONFIGURATION, serve_kubeadm_config
@@ -93,12 +94,9 @@ def test_a_deploy_that_was_killed_after_a_join_still_updates_the_endpoints(fresh
     config = serve_kubeadm_config(fresh_lab, "node-1")
     configure(config, f"etcd:\n  external:\n    endpoints: {json.dumps(urls(workspace, 1, 2))}\n")
     want(workspace, 1, 2, 3, settings=ONE_LEADER)
-    events = tmp_path / "events"
-    events.touch()
     since = time.time()
-    with workspace.start("deploy", "--events", str(events)) as process:
-        wait_for(lambda: events.read_text().count('"step":"node-3/await-member"') > 1, "it has joined", 180)
-        process.kill()
+    with Watched(workspace, "deploy") as killed:
+        killed.step("step-finished", "promote-member", "node-3")
     assert [apiserver.restarts(fresh_lab, node) for node in nodes] == [0, 0]
     assert "`nornir-etcd members apply`" in workspace.run("verify").out
     wait_for(lambda: not fresh_lab.run("node-1", f"{ETCDCTL} get nornir-etcd/lock").stdout, "its lock expires", 120)

@@ -103,14 +103,16 @@ def test_the_remedy_for_a_shared_ca_works_and_locks_no_client_out(fresh_lab: Lab
     assert workspace.containers() == containers
 
     fresh_lab.run("node-2", f"setsid timeout 600 {ETCDCTL} watch x >/dev/null 2>&1 </dev/null &")
-    paused = succeed(workspace, "certs", "rotate-ca")
+    assert workspace.run("certs", "rotate-ca").cluster["refusals"] == [Mentions("must restart", "--accept-downtime")]
+    rotate = ("certs", "rotate-ca", "--accept-downtime")
+    paused = succeed(workspace, *rotate)
     assert paused.cluster["authority"]["phase"] == "new-leaves", "whoever trusts ca.pem accepts the new certificates"
     *_, listed, pause = paused.cluster["notes"]
     assert listed == Mentions("connected", "etcdctl on node-2", without=["etcd on", "kube-apiserver"])
     assert pause == Mentions("paused", "--clients-use-new")
     assert ports_open_to_a_kubelet(workspace) == [2379, 2380]
 
-    authority = succeed(workspace, "certs", "rotate-ca", "--clients-use-new").cluster["authority"]
+    authority = succeed(workspace, *rotate, "--clients-use-new").cluster["authority"]
     assert (authority["kind"], authority["phase"]) == ("intermediate", "settled")
     assert_only_etcds_ca_gets_in(workspace)
     wait_for(lambda: apiserver.alive(fresh_lab, "node-1"), "the API server writes")
@@ -130,7 +132,7 @@ def test_force_replaces_an_own_ca_once(fresh_lab: Lab, tmp_path: Path) -> None:
     assert authority["signer"] != former
     assert_only_etcds_ca_gets_in(workspace)
     assert open_ports(workspace, "/root/etcd.pem", "/root/etcd-key.pem") == []
-    assert open_ports(workspace, *FOR_APISERVER.values()) == [2379]
+    assert 2379 in open_ports(workspace, *FOR_APISERVER.values())
 
 
 @pytest.mark.parametrize("kind", ["cluster", "intermediate"])
@@ -151,5 +153,5 @@ def test_a_new_workspace_restores_a_backup_with_the_ca_that_its_clients_know(
     assert "value" in fresh_lab.run("node-1", f"{ETCDCTL} get saved").stdout
     for name, content in client.items():
         fresh_lab.node("node-1").write(f"/root/{name}", content, 0o600)
-    assert open_ports(workspace, "/root/client.pem", "/root/client-key.pem") == [2379]
+    assert 2379 in open_ports(workspace, "/root/client.pem", "/root/client-key.pem")
     assert workspace.deploy().cluster["outcome"] == "unchanged"

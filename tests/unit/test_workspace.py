@@ -17,7 +17,7 @@ from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.pki.authority import make_authority
 from nornir_etcd.pki.leaf import apiserver_request, client_request, issue, member_request
 from nornir_etcd.signers.store import CertificateStore
-from nornir_etcd.workspace import create_workspace
+from nornir_etcd.workspace import create_workspace, is_workspace, plan_update
 from tests.mentions import Mentions
 from tests.unit.folders import files_of
 from tests.unit.program import PROGRAM, ROOT, run
@@ -337,3 +337,10 @@ def test_a_workspace_that_deploys_is_not_written_over_with_one_that_verifies(use
     assert (done.code, done.err.count("\n")) == (2, 1)
     assert Mentions("client certificate", "missing", "`nornir-etcd certs`") in done.err.splitlines()
     assert not (tmp_path / "his").exists()
+
+
+def test_a_workspace_with_its_own_layout_gets_only_the_key_and_gitignore(tmp_path):
+    (tmp_path / "config.yaml").write_text("inventory:\n  options: {host_file: hosts.yaml}\n")
+    assert is_workspace(tmp_path)
+    update = plan_update(tmp_path)
+    assert (set(update.new), update.updates) == ({"certs/backup.key", "backup.pub", ".gitignore"}, {})

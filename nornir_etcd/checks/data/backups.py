@@ -20,7 +20,6 @@ SETTINGS = ("etcd_backup_warning_hours", "etcd_backup_store")
 NEW_BACKUP = "run `nornir-etcd backup create`, and check the log of the scheduled backup"
 NO_DATA_CODES = frozenset({"cluster.quorum", "member.data", "container.down", "manifest.drift", "cert.placed"})
 """The codes of the findings whose remedy would build a new, empty cluster if no host has data."""
-CONTENT_CODE = "backup.complete"
 TEST_CODE = "backup.proven"
 NIGHTLY_HOURS = 26
 """The age from which a nightly backup or test restore is overdue. A day has 25 hours when summer time ends."""
@@ -95,11 +94,11 @@ def _check_dates(check: Check) -> Findings:
     )
 
 
-@check.cluster(CONTENT_CODE, NOTHING, "critical")
+@check.cluster("backup.complete", NOTHING, "critical")
 def _check_content(check: Check) -> Findings:
     """Does the newest backup have all that a restore needs?
 
-    Severity: advice if it has only the database, because there was no key to encrypt the other files for.
+    Severity: critical if it lacks data or a file. Advice if there was no key to encrypt the files for.
 
     Cause: Clients keep keys in the store of the v2 API, which is not part of a snapshot; or a file on a host cannot be
     read; or the workspace has no key for backups.

@@ -29,9 +29,12 @@ def last_apiserver(question: Question) -> Objection | None:
     """Return an objection if no API server would keep answering, unless the operator can and does accept that."""
     if question.disturbance == "machine":
         return lost_api(question)
-    if not question.judges_api or question.revives or question.is_harmless:
+    if not question.judges_api or question.is_harmless:
         return None
-    return _member_objection(question, Availability.of(question.state))
+    availability = Availability.of(question.state)
+    if question.revives and question.host not in availability.serving:
+        return None
+    return _member_objection(question, availability)
 
 
 def _member_objection(question: Question, availability: Availability) -> Objection | None:
@@ -75,7 +78,7 @@ def _removal_remedy(last: Sequence[str], state: ClusterState) -> str:
 def _why_no_other(availability: Availability, last: Collection[str]) -> str:
     others = [name for name in availability.lists if name not in last]
     if not others:
-        return "no other host of the cluster has one"
+        return "no other host of the cluster has an API server"
     if doubted := [name for name in others if name in availability.doubts]:
         return f"no other API server is known to be ready: {doubted[0]}: {availability.doubts[doubted[0]]}"
     return f"no API server is ready on {', '.join(others)}"
@@ -152,6 +155,7 @@ def _foreseen_steps(planned: Plan, availability: Availability, state: ClusterSta
     """Yield the steps of a plan, and the restarts that a CA rotation only plans after it has changed the CAs."""
     yield from planned.steps
     if any(step.action in _ROTATION_PHASES for step in planned.steps):
-        yield from (Step(member.name, Action.REPLACE_MANIFEST, "", disruptive=True) for member in state.members)
+        # The API servers come first, because more endpoints are no remedy for their own restart.
         clients = (name for name, lists in availability.lists.items() if any(lists))
         yield from (Step(name, Action.REPLACE_APISERVER, "") for name in clients)
+        yield from (Step(member.name, Action.REPLACE_MANIFEST, "", disruptive=True) for member in state.members)

@@ -30,5 +30,5 @@ def _with_content_findings(progress: ClusterProgress) -> ClusterProgress:
     if saved is None:
         return progress
     facts = replace(progress.situation.evidence, backups=NewestBackups(lacks=tuple(saved.lacks)))
-    findings = [finding for finding in backups.check(facts) if finding.code == backups.CONTENT_CODE]
+    findings = [finding for finding in backups.check(facts) if finding.code == "backup.complete"]
     return replace(progress, preflight=[*progress.preflight, *findings])

@@ -21,7 +21,7 @@ ENTRIES = tuple(
 
 def test_live_voters_are_what_an_api_server_may_ask() -> None:
     stranger = MemberInfo(9, "old", ("https://198.51.100.9:2380",), (), is_learner=True)
-    _require_voters(CLUSTER, CLUSTER.members[0], MemberList(1, 1, (*ENTRIES, stranger)))
+    _require_voters(CLUSTER.members, CLUSTER.members[0], MemberList(1, 1, (*ENTRIES, stranger)))
 
 
 @pytest.mark.parametrize(
@@ -36,5 +36,5 @@ def test_live_voters_are_what_an_api_server_may_ask() -> None:
 )
 def test_nobody_is_pointed_at_what_is_no_voter_yet(last: tuple[MemberInfo, ...]) -> None:
     with pytest.raises(StepFailed) as caught:
-        _require_voters(CLUSTER, CLUSTER.members[0], MemberList(1, 1, (*ENTRIES[:2], *last)))
+        _require_voters(CLUSTER.members, CLUSTER.members[0], MemberList(1, 1, (*ENTRIES[:2], *last)))
     assert str(caught.value) == Mentions("no voting member", "master-3", without=["master-2"])

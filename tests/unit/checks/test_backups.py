@@ -123,3 +123,12 @@ def test_a_backup_from_the_future_names_the_wrong_clock(behind, text):
     found = aged(1, 1, in_future=(Backup("example", NOW + timedelta(days=1)),))
     said = backups.check(replace(facts, backups=found, now=NOW - timedelta(days=behind)))
     assert [finding.message for finding in said if finding.code == "backup.clock"] == [Mentions("future", text)]
+
+
+@pytest.mark.parametrize(
+    ("lacks", "expected"),
+    [((), []), (("keys",), [ADVICE]), (("files",), [CRITICAL]), (("keys", "v2-keys"), [CRITICAL])],
+)
+def test_a_backup_that_lacks_something_has_one_finding(lacks, expected):
+    found = backups.check(replace(evidence(deployed()), backups=RECENT._replace(lacks=lacks)))
+    assert [finding.severity for finding in found if finding.code == "backup.complete"] == expected

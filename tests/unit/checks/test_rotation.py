@@ -9,7 +9,7 @@ import pytest
 from nornir_etcd.plan.certificates.ca_rotation import RotationOptions
 from tests.mentions import Mentions
 from tests.unit.builders import World, deployed, empty_store
-from tests.unit.checks.seen import CRITICAL, OK, UNKNOWN, WARNING, findings
+from tests.unit.checks.seen import CRITICAL, OK, SHARED_CA, UNKNOWN, WARNING, findings
 from tests.unit.plan.ca_rotation import next_plan
 
 MAX_ROUNDS = 20
@@ -20,7 +20,7 @@ def amiss(world: World) -> set[str]:
     world.cluster = replace(world.cluster, ca=world.store.trusted)
     found = findings(world)
     assert [one for one in found.values() if one.severity in {CRITICAL, UNKNOWN}] == []
-    return {code for (code, _), one in found.items() if one.severity is WARNING}
+    return {code for (code, _), one in found.items() if one.severity is WARNING and (code, WARNING) != SHARED_CA}
 
 
 @pytest.mark.costly

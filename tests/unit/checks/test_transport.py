@@ -75,7 +75,7 @@ def facts_of(*ports: tuple[str, str], listed_scheme: str = "") -> ClusterFacts:
 
 def problems(facts: ClusterFacts) -> list[Finding]:
     findings = (finding for check in (transport.check, served.check, authorities.check) for finding in check(facts))
-    return [finding for finding in findings if finding.severity not in {OK, ADVICE}]
+    return [finding for finding in findings if finding.severity not in {OK, ADVICE} and finding.code != "ca.shared"]
 
 
 @pytest.mark.parametrize("ports", LIMITED)

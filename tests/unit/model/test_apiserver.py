@@ -39,6 +39,7 @@ def test_kubeadms_manifest_is_read() -> None:
             "/etc/kubernetes/pki/apiserver-kubelet-client.crt",
             "/etc/kubernetes/pki/apiserver-kubelet-client.key",
         ),
+        token_key_files=("/etc/kubernetes/pki/sa.pub",),
     )
     assert parse_apiserver(JSON) == parse_apiserver(KUBEADM)
 

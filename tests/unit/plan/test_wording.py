@@ -2,18 +2,16 @@
 
 import pytest
 
-from nornir_etcd.model.backup_manifest import File
 from nornir_etcd.plan.deployment.rolling_restart import plan_starts
 from tests.mentions import Mentions
-from tests.unit.builders import deployed, empty_store
-from tests.unit.plan.restores import BACKUP, MANIFEST, planned, running
+from tests.unit.builders import authority, deployed, empty_store
+from tests.unit.plan.restores import BACKUP, planned, running
 
 
 def test_a_restore_that_brings_the_old_ca_back_announces_no_new_one() -> None:
     world = running()
     world.store = empty_store()
-    manifest = MANIFEST.model_copy(update={"files": (File(name="controller/ca.pem", size=1, sha256=""),)})
-    _, plan = planned(world, BACKUP._replace(manifest=manifest))
+    _, plan = planned(world, BACKUP._replace(cas=(authority().pem,), has_ca_key=True))
     assert {step.reason for step in plan.steps if step.action == "issue-certificate"} == {"its certificate: missing"}
 
 

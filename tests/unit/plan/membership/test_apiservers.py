@@ -96,7 +96,7 @@ class World(joining.World):
         serving = {url for info in self.live_list() if not info.is_learner for url in info.client_urls}
         for number, urls in self.servers.items():
             own = [OWN] if f"master-{number}" in self.running else []
-            assert {*serving, *own} & set(urls.split(",")), f"the API server on master-{number} has no member"
+            assert {*serving, *own, BALANCER} & set(urls.split(",")), f"the API server on master-{number} has no member"
 
     def lists(self) -> dict[int, set[str]]:
         return {number: set(urls.split(",")) for number, urls in self.servers.items()}
