@@ -100,11 +100,16 @@ def plan_file(present: PresentFile | None, expected: ExpectedFile) -> FileChange
 
 
 def _default_mode(present: PresentFile | None, expected: ExpectedFile) -> int:
+    is_secret = expected.secret or contains_key(expected.content.start)
     if present is None:
-        return 0o600 if expected.secret or contains_key(expected.content.start) else 0o644
+        return 0o600 if is_secret else 0o644
+    mode = present.mode
     if any(_account_lines(present, expected)):  # As with chown, a program does not get the rights of its new owner.
-        return present.mode & ~(stat.S_ISUID | stat.S_ISGID)
-    return present.mode
+        mode &= ~(stat.S_ISUID | stat.S_ISGID)
+    # The group keeps its rights, because a service may read the file as one of its members.
+    if is_secret and present.content.sha256 != expected.content.sha256:
+        mode &= ~stat.S_IRWXO
+    return mode
 
 
 def _account_lines(present: PresentFile, expected: ExpectedFile) -> Iterator[str]:

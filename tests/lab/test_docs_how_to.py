@@ -42,7 +42,7 @@ ON_A_HEALTHY_CLUSTER = [
     ("how-to/backup.md", ""),
     ("how-to/encryption.md", ""),
     ("how-to/renew-certificates.md", ""),
-    ("how-to/replace-ca.md", ""),
+    ("how-to/replace-ca.md", "Rotate"),
     ("how-to/members.md", ""),
     ("how-to/maintain.md", ""),
     ("how-to/maintain.md", "Leaders"),

@@ -42,8 +42,8 @@ def put_file(  # noqa: PLR0913 - all but the first two are keywords
         template: a file on the controller, which nornir-jinja2 renders with the host's variables and settings.
         variables: further variables for the template. They take precedence, and are not rendered themselves.
         filters: further Jinja filters for the template, by name.
-        mode: such as `"0644"` or `0o644`. By default, a file keeps its mode. A new file gets 0644, or 0600 if it is
-            secret or has a private key.
+        mode: such as `"0644"` or `0o644`. By default, a file keeps its mode. A new file gets 0644. If new content is
+            secret or has a private key, a new file gets 0600, and an existing one loses the rights of other users.
         owner: a user's name or ID. By default, a file keeps its owner, and a new file belongs to root.
         group: the same for the group.
         secret: whether to keep the old and the new content out of the diff and of errors. By default, only a file

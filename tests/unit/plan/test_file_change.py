@@ -51,10 +51,16 @@ def test_a_new_secret_is_private_and_a_new_owner_ends_setuid() -> None:
     assert planned(b"a", b"b", 0o4755, owner=Account("etcd", 998)).mode == 0o755
 
 
+def test_a_new_secret_in_an_existing_file_is_hidden_from_other_users() -> None:
+    changes = [planned(b"a", KEY, 0o644), planned(b"a", b"b", 0o644, secret=True), planned(b"a", KEY, mode=0o644)]
+    assert [change.mode for change in changes] == [0o640, 0o640, 0o644]
+    assert planned(KEY, KEY, 0o644) is None, "a runbook would restart its service for this change"
+
+
 @pytest.mark.parametrize("kind", HIDDEN)
 def test_either_side_can_keep_the_content_out_of_the_diff(kind: str) -> None:
     for old, new in ((HIDDEN[kind], b"a"), (b"a", HIDDEN[kind]), (None, HIDDEN[kind])):
-        assert len(planned(old, new, secret=False).diff.splitlines()) == 3
+        assert len(planned(old, new, mode=0o644, secret=False).diff.splitlines()) == 3
 
 
 @pytest.mark.parametrize(("old_mode", "mode"), [(0o600, None), (0o640, 0o644), (0o644, 0o600)])
