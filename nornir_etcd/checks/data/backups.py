@@ -55,7 +55,8 @@ def _check_age(check: Check) -> Findings:
             f"the store {settings.etcd_backup_store} has no backup of this cluster; expected one every {hours} hours"
         )
         severity = Severity.CRITICAL if is_scheduled else Severity.WARNING
-        return check.finding(severity, missing, NEW_BACKUP) if hours else ()
+        is_expected = hours and check.state.phase != "new"  # Before the first `deploy`, there is nothing to save.
+        return check.finding(severity, missing, NEW_BACKUP) if is_expected else ()
     if is_in_future(begun, check.facts.now):
         return (
             check.unknown("all backups are dated in the future, so their age is not known", NEW_BACKUP) if hours else ()
