@@ -78,6 +78,10 @@ def found(plane: Plane) -> dict[tuple[str, str], str]:
     }
 
 
+def keys_to_restore(plane: Plane) -> dict[str, str]:
+    return {step["host"]: step["reason"] for step in run(plane, "restore", "--dry-run").steps("add-keys")}
+
+
 def rewrite(plane: Plane) -> None:
     plane.lab.run(FIRST, "kubectl get secrets --all-namespaces -o json | kubectl replace -f -")
 
@@ -103,8 +107,7 @@ def test_keys_are_judged_as_the_api_servers_use_them(plane: Plane) -> None:
     assert kubectl(plane, SECOND, "get secrets --all-namespaces")
     assert set(pending) == {("unreadable", SECOND), ("unloaded", SECOND), ("keys", "")}
     assert all(text.startswith("warning") for text in pending.values())
-    lack = Mentions("unreadable", f"{SECOND} lacks", "aescbc key old")
-    assert lack in run(plane, "restore", "--dry-run").cluster["notes"]
+    assert keys_to_restore(plane) == {SECOND: Mentions("aescbc key old")}
     proven = plane.workspace.finish(plane.workspace.start("backup", "check", "--rehearse"))
     assert proven.code == 0, proven.out + proven.err
 
@@ -130,7 +133,7 @@ def test_keys_are_judged_as_the_api_servers_use_them(plane: Plane) -> None:
     assert broken["keys", ""].startswith("critical")
     assert "is another one" in broken["keys", ""]
     assert broken["backup", ""] == Mentions("aescbc key old", "no API server")
-    assert Mentions(f"{FIRST}, {SECOND} lacks", "aescbc key old") in run(plane, "restore", "--dry-run").cluster["notes"]
+    assert keys_to_restore(plane) == {host: Mentions("aescbc key old") for host in BOTH}
     night = run(plane, "nightly").cluster
     assert not [note for note in night["notes"] if "not maintained" in note]
     assert {"save-backup", "prove-backup"} <= {step["action"] for step in night["plan"] if step["status"] == "done"}

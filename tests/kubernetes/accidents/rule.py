@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 import yaml
 
+from nornir_etcd.plan.undelete.grants import MAY_BE_REVOKED
 from tests.forked import Forked
 from tests.kubernetes.accidents.comparison import MISSING, Name, ancestors, differences, has_finished
 from tests.lab.workspace import PROGRAM
@@ -153,7 +154,9 @@ class Trial:
         return any(row["remedy"] and (row["state"] in {"created", "exists"}) == (name in after) for row in rows)
 
     def _missing(self, after: Objects) -> list[Name]:
-        return [name for name, fields in self.changes(after).items() if fields == MISSING and name in self.requested]
+        """An object that may have been revoked is skipped by design. Its remedy must bring it back."""
+        missing = (name for name, fields in self.changes(after).items() if fields == MISSING and name in self.requested)
+        return [name for name in missing if row_of(name, self.runs[0])["reason"] != MAY_BE_REVOKED]
 
     def undelete(self, words: str) -> Objects:
         """Run the first command, and return the objects afterwards."""
