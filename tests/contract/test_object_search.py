@@ -257,6 +257,16 @@ def test_a_revoked_grant_stays_deleted_unless_it_is_named(story: Story, accident
     assert "grant-revoked" in specs(story.find("rolebindings/grant-revoked"))
 
 
+@pytest.mark.parametrize(("minutes", "expected"), [(5, {"db", "web"}), (90, {"web"})])
+def test_a_namespace_that_was_deleted_twice_within_an_hour_gets_all_back(story: Story, minutes: int, expected) -> None:
+    for name in ("db", "web"):
+        story.client.put(ObjectId("namespaces", "", "shop").key(story.prefix), json.dumps(SHOP))
+        story.create(name)
+        story.wait(minutes=minutes)
+        delete_namespace(story, name)
+    assert specs(story.find()).keys() - {"shop"} == expected
+
+
 @pytest.mark.parametrize("source", [None, "newest"])
 def test_a_backup_from_before_the_accident_brings_back_no_grant_and_says_so(story: Story, source: str | None) -> None:
     for name in ("grant-revoked", "db"):

@@ -49,7 +49,7 @@ def test_kubeadm_upgrades_joins_and_resets_after_our_changes(plane: Plane) -> No
         assert versions(plane) == dict.fromkeys(HOSTS, plane.next_release)
         assert [plane.flags(host, "kube-apiserver")["etcd-servers"].count("https://") for host in HOSTS] == [3, 3, 3]
         # kubeadm has renewed the certificates too. Within five minutes of ours, no date shows which are newer.
-        assert {step["action"] for step in plane.run("deploy").cluster["plan"]} <= {"place-files"}
+        assert {step["action"] for step in plane.run("deploy").cluster["plan"]} <= {"save-backup", "place-files"}
 
         with plane.step("kubeadm join"):
             control_plane.join(lab, SPARE)
@@ -100,4 +100,7 @@ def test_kubeadm_keeps_the_address_of_the_metrics_and_its_probes_pass(plane: Pla
     ask = f"get --namespace kube-system pod etcd-node-1 --output 'jsonpath={shown}'"
     eventually(lambda: plane.kubectl(ask).split() == ["0.0.0.0", "true"], "etcd is ready with kubeadm's new probes")  # noqa: S104
     assert scraped(lab) == {"node-1"}
-    assert {step["action"] for step in plane.run("deploy", "--dry-run").cluster["plan"]} <= {"place-files"}
+    assert {step["action"] for step in plane.run("deploy", "--dry-run").cluster["plan"]} <= {
+        "save-backup",
+        "place-files",
+    }

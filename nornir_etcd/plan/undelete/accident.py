@@ -128,11 +128,11 @@ def accident_in(
     newest = {states[0].stored.id: _newest_state(states) for states in _states_by_name(deletions)}
     last = last_deletion(newest.values())
     start = last_command_start(newest.values())
-    with_target = _revisions_of_target(deletions, newest.get(target), last)
+    lifetimes = _lifetimes_of_target(deletions, target, last)
     chosen = {}
     for name, deleted in newest.items():
         time = deleted.times.latest
-        has_gone_with_target = deleted.created < with_target.stop and deleted.revision >= with_target.start
+        has_gone_with_target = any(deleted.created < life.stop and deleted.revision >= life.start for life in lifetimes)
         is_old = bool(start and time and time < start) and not has_gone_with_target
         if at and last and time and last >= at - _CLOCK_ERROR:
             if time < at - _CLOCK_ERROR:
@@ -144,14 +144,17 @@ def accident_in(
     return chosen
 
 
-def _revisions_of_target(
-    deletions: Iterable[DeletedObject], target: DeletedObject | None, last: datetime | None
-) -> range:
-    """Return the revisions in which a deleted target existed; none if its deletion is not part of the accident."""
-    if target is None or (last and target.times.latest and target.times.latest < last - ACCIDENT_WINDOW):
-        return range(0)
-    states = (state for state in deletions if (state.stored.id, state.created) == (target.stored.id, target.created))
-    return range(target.created, max(state.revision for state in states) + 1)
+def _lifetimes_of_target(deletions: Iterable[DeletedObject], target: ObjectId, last: datetime | None) -> list[range]:
+    """Return the revisions in which the target existed, for each of its deletions that is part of the accident."""
+    states: dict[int, list[DeletedObject]] = {}
+    for state in deletions:
+        if state.stored.id == target:
+            states.setdefault(state.created, []).append(state)
+    return [
+        range(created, max(state.revision for state in same) + 1)
+        for created, same in states.items()
+        if not (last and (time := same[0].times.latest) and time < last - ACCIDENT_WINDOW)
+    ]
 
 
 def without_earlier_deletions(
