@@ -73,7 +73,7 @@ CODES: Final = {
     "Machines and API servers": {
         "machine.no_return": "etcd would not start after a reboot.",
         "machine.other_etcd": "Another etcd cluster needs this machine.",
-        "apiserver.last": "No other API server is known to be ready.",
+        "apiserver.last": "The last API server that is known to be ready would stop.",
         "apiserver.unknown": "It is unknown whether an API server runs on the host.",
         "apiserver.manifest": "An API server runs, but its manifest was not found.",
         "kubeadm.config": "kubeadm's configuration cannot be updated.",

@@ -56,21 +56,31 @@ class Confirmations(NamedTuple):
                 f"{problem}: {consent.text}",
                 remedy=f"to confirm, pass the cluster's name ({consent.subject}) with {argument('confirm')}",
             )
-        if consent.kind == "loss":  # No question is asked, because the steps that avoid the loss need to be read first.
-            return None if self.accept_loss else _loss_refusal(consent)
-        option = {"no-margin": "accept_no_margin", "repair": "repair", "empty": "accept_empty"}[consent.kind]
-        if getattr(self, option) or (consent.kind != "no-margin" and self.ask is not None and self.ask(text)):
+        option = _OPTIONS[consent.kind]
+        # For a loss, no question is asked, because the steps that avoid it need to be read first.
+        is_asked = consent.kind in {"repair", "empty"}
+        if getattr(self, option) or (is_asked and self.ask is not None and self.ask(text)):
             return None
-        if consent.kind == "empty":
-            return Refusal(
-                "confirm.empty",
-                consent.subject,
-                consent.text,
-                remedy=f"to start empty, pass {argument(option, '=True')}",
-            )
-        remedy = f"pass {argument(option, '=True')} to confirm"
-        code = "confirm.repair" if consent.kind == "repair" else "confirm.no_margin"
-        return Refusal(code, consent.subject, consent.text, remedy=remedy)
+        return _unconfirmed(consent, option)
+
+
+_OPTIONS = {"no-margin": "accept_no_margin", "repair": "repair", "empty": "accept_empty", "loss": "accept_loss"}
+
+
+def _unconfirmed(consent: Consent, option: str) -> Refusal:
+    if consent.kind == "loss":
+        return _loss_refusal(consent)
+    if consent.kind == "empty":
+        return Refusal(
+            "confirm.empty",
+            consent.subject,
+            consent.text,
+            remedy=f"to start empty, pass {argument(option, '=True')}",
+        )
+    remedy = f"pass {argument(option, '=True')} to confirm"
+    if consent.kind == "repair":
+        return Refusal("confirm.repair", consent.subject, consent.text, remedy=remedy)
+    return Refusal("confirm.no_margin", consent.subject, consent.text, remedy=remedy)
 
 
 def _loss_refusal(consent: Consent) -> Refusal:

@@ -144,8 +144,10 @@ def test_init_offers_what_is_new_and_keeps_what_a_person_has_changed(workspace: 
     after = files_of(workspace)
     mine = {name for name in before if name not in today or name in own or name.startswith(("config", "inventory/"))}
     assert {name: after[name] for name in mine} == {name: before[name] for name in mine}
-    assert {name: content for name, content in after.items() if name not in mine} == {
-        name: content for name, content in today.items() if name not in {*mine, "notebooks/ops.ipynb"}
+    key = {"backup.pub", "certs/backup.key"}
+    assert all(after[name] != today[name] for name in key)
+    assert {name: content for name, content in after.items() if name not in {*mine, *key}} == {
+        name: content for name, content in today.items() if name not in {*mine, *key, "notebooks/ops.ipynb"}
     }
     assert (workspace / "runbooks" / "verify.py").stat().st_mode & 0o777 == 0o755
     assert "all files of this version" in run(PROGRAM, "init", ".", cwd=workspace).out

@@ -71,7 +71,7 @@ START_DANGERS = (NO_RETURN, Danger("machine.no_return", start.no_return, MACHINE
 """The dangers of a member's next start, in each affected cluster. They apply even to a member that is down."""
 MACHINE_DANGERS = (
     Danger("machine.other_etcd", machine.other_etcds, MACHINE, "other etcds"),
-    Danger(apiservers.CODE, apiservers.last_apiserver, ABSENCE, API),
+    Danger("apiserver.last", apiservers.last_apiserver, ABSENCE, API),
 )
 """The dangers to other services. If a machine stops, they apply even if the member itself is down."""
 DANGERS = (NO_QUORUM, *CLUSTER_DANGERS, *START_DANGERS, *MACHINE_DANGERS)
