@@ -5,10 +5,10 @@ from collections.abc import Sequence
 from nornir_etcd.checks.causes import RANKS
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import NOTHING, Check, Checks, Findings, MemberState
-from nornir_etcd.checks.unfinished import WORK, is_effect, link_effects
+from nornir_etcd.checks.unfinished import OUTAGE, WORK, is_effect, link_effects
 from nornir_etcd.model.unfinished import Unfinished
 from nornir_etcd.report.figures import moment
-from nornir_etcd.report.model import Finding
+from nornir_etcd.report.model import Finding, Severity
 from nornir_etcd.util.escape import printable
 
 CODE = "member.restarting"
@@ -36,6 +36,13 @@ def _check_restarting(check: Check, member: MemberState) -> Findings:
         return ()
     holder = printable(running.holder, " ")
     return check.plural("are").warning(f"is being restarted by {holder}", WAIT_REMEDY, until=moment(until))
+
+
+def may_explain(finding: Finding) -> bool:
+    """Return whether a running change may explain a finding. Asking for one costs a round trip."""
+    if finding.severity is Severity.WARNING:  # Some warnings last for months, such as that of a shared CA.
+        return finding.code in OUTAGE | _FURTHER_EFFECTS or WORK in finding.evidence
+    return finding.severity in RANKS
 
 
 def with_restarts(findings: Sequence[Finding], facts: ClusterFacts) -> list[Finding]:

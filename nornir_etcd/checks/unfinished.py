@@ -20,7 +20,7 @@ ROTATION_CODE = "ca.rotation"
 WORK = "work"
 """The evidence key under which the finding has the kind of work."""
 
-_OUTAGE = frozenset(
+OUTAGE = frozenset(
     {"container.down", "container.restarts", "manifest.drift", "member.next_start", "host.boot"}
     | {"client.unreachable", "peer.unreachable", "peer.mesh", "member.unhealthy", "member.probes", "member.errors"}
     | {"cluster.quorum", "cluster.leader", "cluster.term"}
@@ -142,4 +142,4 @@ def is_effect(finding: Finding, unfinished: Unfinished, facts: ClusterFacts) -> 
         subjects = unfinished.hosts | unfinished.stopped if unfinished.work == "move" else unfinished.stopped
         is_unrelated = EXCEPTION in finding.evidence or finding.code.startswith(("host.", "preflight.", "backup."))
         return not is_unrelated and (subject in subjects or (is_of_cluster and bool(subjects)))
-    return finding.code in _OUTAGE and (subject in unfinished.stopped or (is_of_cluster and bool(unfinished.stopped)))
+    return finding.code in OUTAGE and (subject in unfinished.stopped or (is_of_cluster and bool(unfinished.stopped)))

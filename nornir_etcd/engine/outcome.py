@@ -129,7 +129,7 @@ def _final_findings(command: Command, situation: Situation) -> list[Finding]:
 def _read_running_change(command: Command, situation: Situation, findings: list[Finding]) -> RunningChange | None:
     """Read which members another run is restarting, if a verification has found problems that this may explain."""
     is_verification = command.plans is None and restarting.check in command.checks
-    if is_verification and any(finding.severity in RANKS for finding in findings):
+    if is_verification and any(map(restarting.may_explain, findings)):
         return observe_running_change(situation.nr, situation.state)
     return None
 
