@@ -147,6 +147,8 @@ def _check_test_restore(check: Check) -> Findings:
         return check.critical(
             f"no backup has passed since this error: {failure.error}", f"{first}, then {TEST_NOW}", backup=backup.id
         )
+    if check.state.phase == "new":  # The cluster is lost, so the next step is the real restore.
+        return ()
     if night and night.untested and not (proof and proof.at.timestamp() > night.at.timestamp()):
         return check.unknown(f"`nightly` has skipped its test restore: {night.untested}", night.untested_remedy)
     is_scheduled = night is not None and "prove" in night.parts
