@@ -138,8 +138,9 @@ def _check_test_restore(check: Check) -> Findings:
     """
     newest = check.facts.backups
     night = check.facts.night
-    if newest is None or isinstance(newest, Unknown) or newest.begun is None:
-        return ()  # `backup.age` reports this case.
+    is_lost = check.state.phase == "new"
+    if newest is None or isinstance(newest, Unknown) or newest.begun is None or (is_lost and not newest.failed):
+        return ()  # `backup.age` reports a missing backup, and a lost cluster needs the real restore.
     proof = newest.proof
     if newest.failed:
         backup, failure = newest.failed
@@ -147,8 +148,6 @@ def _check_test_restore(check: Check) -> Findings:
         return check.critical(
             f"no backup has passed since this error: {failure.error}", f"{first}, then {TEST_NOW}", backup=backup.id
         )
-    if check.state.phase == "new":  # The cluster is lost, so the next step is the real restore.
-        return ()
     if night and night.untested and not (proof and proof.at.timestamp() > night.at.timestamp()):
         return check.unknown(f"`nightly` has skipped its test restore: {night.untested}", night.untested_remedy)
     is_scheduled = night is not None and "prove" in night.parts
