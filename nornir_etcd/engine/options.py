@@ -84,7 +84,7 @@ def _unconfirmed(consent: Consent, option: str) -> Refusal:
 
 
 def _loss_refusal(consent: Consent) -> Refusal:
-    remedy = f"to go on with this loss, pass {argument('accept_loss', '=True')}"
+    remedy = f"to accept this loss, pass {argument('accept_loss', '=True')}"
     if consent.remedy:
         remedy = f"{consent.remedy}; then run the command again; {remedy}"
     return Refusal("confirm.loss", consent.subject, consent.text, remedy=remedy)

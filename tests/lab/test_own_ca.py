@@ -106,7 +106,7 @@ def test_the_remedy_for_a_shared_ca_works_and_locks_no_client_out(fresh_lab: Lab
     assert workspace.run("certs", "rotate-ca").cluster["refusals"] == [Mentions("must restart", "--accept-downtime")]
     rotate = ("certs", "rotate-ca", "--accept-downtime")
     paused = succeed(workspace, *rotate)
-    assert paused.cluster["authority"]["phase"] == "new-leaves", "whoever trusts ca.pem accepts the new certificates"
+    assert paused.cluster["authority"]["phase"] == "new-leaves", "ca.pem also verifies the new certificates"
     *_, listed, pause = paused.cluster["notes"]
     assert listed == Mentions("connected", "etcdctl on node-2", without=["etcd on", "kube-apiserver"])
     assert pause == Mentions("paused", "--clients-use-new")

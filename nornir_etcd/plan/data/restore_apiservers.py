@@ -139,7 +139,7 @@ def _token_additions(
     if not missing:
         return KeyAdditions()
     lack = f"the API server on {host} lacks {token_keys_label(missing)}"
-    # Whoever has the private half of a token key can act as any service account, so this needs proof.
+    # The private half of a token key signs tokens for any service account, so adding it needs proof.
     if not is_rebuilt:
         why = "nothing shows that the control plane was built again, so it may be retired on purpose, and is not added"
         return f"{lack}: {why}; if its tokens must work, append the backup's public key to the file of {TOKEN_FLAG}"

@@ -112,7 +112,7 @@ def _restart_objection(
     remedy = _confirmation(availability, last)
     if step.action is Action.REPLACE_ETCD_SERVERS:
         is_requested = is_update_requested(state.member(step.host), desired.get(EndpointOptions))
-        if is_requested and len(availability.lists) == 1:  # Whoever asks to restart the only one expects the outage.
+        if is_requested and len(availability.lists) == 1:  # The operator has asked for this restart.
             return None
         leaving = {host.name for host in state.leaving}
         if not is_requested and step.host not in availability.failing_without(leaving):

@@ -32,7 +32,7 @@ def with_keys(situation: Situation, restoration: Restoration) -> Restoration:
     """Return the restoration with the backup's CAs, the keys that API servers get, and what remains missing.
 
     Raises:
-        BackupError: the plan depends on the files in the backup, which cannot be read. An unfinished restore goes on.
+        BackupError: the plan depends on the files in the backup, which cannot be read. An unfinished restore continues.
         StepFailed: the run was interrupted.
     """
     state = situation.state
