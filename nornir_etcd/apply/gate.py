@@ -95,7 +95,8 @@ def needs_new_observation(wave: Sequence[Step], observation: ClusterObservation)
 
     Without a quorum, a plan only starts members that do not serve clients.
     """
-    if any(step.disruptive or step.action in (*MAINTENANCE_ACTIONS, *apiservers.APISERVER_RESTARTS) for step in wave):
+    always = (*MAINTENANCE_ACTIONS, *apiservers.APISERVER_RESTARTS, Action.RESTART_MEMBER)
+    if any(step.disruptive or step.action in always for step in wave):
         return True
     return any(step.action.disturbance for step in wave) and quorum_member_list(observation) is not None
 

@@ -17,7 +17,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nornir_etcd.checks import plugins, preflight, restarting, unfinished, waivers
-from nornir_etcd.checks.certificates import authorities, exposure, served, transport
+from nornir_etcd.checks.certificates import authorities, exposure, flaws, served, transport
 from nornir_etcd.checks.data import backups, database, encryption
 from nornir_etcd.checks.deployment import apiserver, benchmark, drift, process, start, versions
 from nornir_etcd.checks.hosts import boot, clock_and_space
@@ -47,6 +47,7 @@ SUBJECTS = (
     transport.check,
     exposure.check,
     served.check,
+    flaws.check,
     authorities.check,
     backups.check,
     encryption.check,

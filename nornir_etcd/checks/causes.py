@@ -37,7 +37,7 @@ class FindingKey(NamedTuple):
 
 RANKS = {Severity.WARNING: 1, Severity.UNKNOWN: 2, Severity.CRITICAL: 3}
 """The order of severities. A cause never ranks below its effect, so the exit code does not depend on causes."""
-BAD_CERTIFICATES = ("cert.expiring", "cert.chain", "cert.sans", "cert.usages")
+BAD_CERTIFICATES = ("cert.files", "cert.expiring", "cert.chain", "cert.sans", "cert.usages")
 STOP_CAUSES = ("manifest.drift", "member.data", "member.missing")
 """The codes that may explain why a container does not run.
 
@@ -47,20 +47,31 @@ POSSIBLE_CAUSES: dict[str, tuple[str, ...]] = {
     "member.missing": ("cluster.split", "tls.peer_scheme"),
     "member.unexpected": ("tls.peer_scheme",),
     "member.data": ("cluster.split", "member.missing"),
-    "container.down": ("host.ports", *STOP_CAUSES),
+    "container.down": ("host.ports", "cert.files", *STOP_CAUSES),
     "container.image": ("container.down", "manifest.drift", "member.version"),
     "container.restarts": ("container.down",),
     "member.unstarted": ("member.data", "container.down", "host.unreachable"),
     # Between two restarts, nothing listens on the ports, although the container may exist.
     "client.unreachable": ("container.down", "host.unreachable", *STOP_CAUSES),
     "peer.unreachable": ("container.down", "host.unreachable", *STOP_CAUSES),
-    "peer.mesh": ("peer.unreachable", "container.down", "host.unreachable", "member.missing", "peer.mesh"),
+    "peer.mesh": (
+        "peer.unreachable",
+        "container.down",
+        "host.unreachable",
+        "member.missing",
+        "cert.files",
+        "ca.expiring",
+        "peer.mesh",
+    ),
     "member.unhealthy": (
         "cluster.split",
         "client.unreachable",
         "container.down",
         "host.unreachable",
+        "ca.expiring",
         *BAD_CERTIFICATES,
+        "cert.controller",
+        "member.stuck",
         "peer.mesh",
         "cluster.quorum",
     ),
@@ -73,9 +84,13 @@ POSSIBLE_CAUSES: dict[str, tuple[str, ...]] = {
     "member.version": ("manifest.drift",),
     "member.next_start": ("version.program", "manifests.leftover", "member.data", "manifest.drift", *BAD_CERTIFICATES),
     "member.client_urls": ("manifest.drift",),
-    "ca.unequal": ("cert.chain",),
+    "ca.unequal": ("cert.chain", "cert.files"),
+    "cert.expiring": ("ca.expiring", "cert.files"),
+    "cert.controller": ("ca.expiring",),
+    "cert.chain": ("cert.files",),
+    "cert.usages": ("cert.files",),
     # The certificate was issued for another purpose, or the member's address has changed.
-    "cert.sans": ("cert.usages", "member.missing"),
+    "cert.sans": ("cert.files", "cert.usages", "member.missing"),
     "manifest.drift": ("member.missing",),
     "cert.placed": BAD_CERTIFICATES,
     "cert.shared": BAD_CERTIFICATES,
@@ -240,8 +255,7 @@ def _can_explain(cause: Finding, finding: Finding) -> bool:
     is_same_member = cause.subject == finding.subject and cause.code != "member.missing"
     if finding.code == "peer.mesh" and finding.severity is Severity.CRITICAL and is_same_member:
         return False  # This finding is about the member's peers, not about the member.
-    is_valid = cause.code == "cert.expiring" and int(cause.evidence.get("days_left", 0)) >= 0
-    if finding.code == "member.unhealthy" and is_valid:
+    if "days_left" in cause.evidence and not _follows_from_expiry(cause, finding):
         return False
     lines = [line for text in cause.evidence.values() for line in text.splitlines() if line[:1] != " "]
     words = [REQUIRED_EVIDENCE.get((cause.code, finding.code), "")]
@@ -251,6 +265,13 @@ def _can_explain(cause: Finding, finding: Finding) -> bool:
         return False
     is_known = cause.severity is not Severity.UNKNOWN or cause.code in NO_ANSWER_CODES
     return is_known and RANKS[cause.severity] >= RANKS[finding.severity]
+
+
+def _follows_from_expiry(cause: Finding, finding: Finding) -> bool:
+    """Return whether a finding can follow from the end of a certificate or CA. Connections only fail after it."""
+    if "not_after" in finding.evidence:
+        return finding.evidence["not_after"] >= cause.evidence.get("not_after", "")
+    return finding.code not in {"member.unhealthy", "peer.mesh"} or int(cause.evidence["days_left"]) < 0
 
 
 def _most_likely_cause(

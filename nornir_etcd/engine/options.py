@@ -25,8 +25,8 @@ class Confirmations(NamedTuple):
 
     Attributes:
         accept_no_margin: allow steps during which one more failure would stop the cluster.
-        repair: allow removing members whose data is lost or corrupt.
-        ask: a function that asks whether such a member may be removed, or whether an empty cluster may start.
+        repair: allow removing members whose data is lost or corrupt, and repairs of certificates that affect clients.
+        ask: a function that asks whether such a repair may be made, or whether an empty cluster may start.
         confirm: name of the cluster whose data may be replaced, or a function that asks for it.
         offer: a function that asks whether to point the API servers at all members before their own member restarts.
         accept_empty: allow starting an empty cluster although it has backups.
@@ -58,13 +58,19 @@ class Confirmations(NamedTuple):
             )
         option = _OPTIONS[consent.kind]
         # For a loss, no question is asked, because the steps that avoid it need to be read first.
-        is_asked = consent.kind in {"repair", "empty"}
+        is_asked = consent.kind in {"repair", "empty", "certificates"}
         if getattr(self, option) or (is_asked and self.ask is not None and self.ask(text)):
             return None
         return _unconfirmed(consent, option)
 
 
-_OPTIONS = {"no-margin": "accept_no_margin", "repair": "repair", "empty": "accept_empty", "loss": "accept_loss"}
+_OPTIONS = {
+    "no-margin": "accept_no_margin",
+    "repair": "repair",
+    "empty": "accept_empty",
+    "loss": "accept_loss",
+    "certificates": "repair",
+}
 
 
 def _unconfirmed(consent: Consent, option: str) -> Refusal:
@@ -80,6 +86,9 @@ def _unconfirmed(consent: Consent, option: str) -> Refusal:
     remedy = f"pass {argument(option, '=True')} to confirm"
     if consent.kind == "repair":
         return Refusal("confirm.repair", consent.subject, consent.text, remedy=remedy)
+    if consent.kind == "certificates":
+        remedy = "; ".join(filter(None, (consent.remedy, remedy)))
+        return Refusal("confirm.certificates", consent.subject, consent.text, remedy=remedy)
     return Refusal("confirm.no_margin", consent.subject, consent.text, remedy=remedy)
 
 

@@ -70,6 +70,7 @@ class FileState(NamedTuple):
     target: str = ""  # the target of a link
     mtime: float = 0.0  # seconds since the epoch, host's clock
     closed: int = 0  # the permission bits that give nobody access, because of the file's group or a parent folder
+    behind: str = ""  # the file that a link leads to, if root owns every link on the way
 
     @property
     def open_bits(self) -> int:
@@ -228,6 +229,8 @@ class HostObservation:
     sudo_seconds: float = 0.0  # how long sudo takes to start a command
     files: dict[str, FileState] = field(default_factory=dict, repr=False)
     texts: dict[str, str] = field(default_factory=dict, repr=False)  # content of files without secrets, by path
+    # The public half of private keys as PEM, by path; empty for a key that openssl cannot read.
+    public_keys: Mapping[str, str] = field(default_factory=dict, repr=False)
     containers: Maybe[tuple[Container, ...]] = NOT_READ  # newest first
     certificates: tuple[str, ...] = ()  # the paths of the kubespray certificates found, so no setting has to list them
     images: Maybe[dict[str, str]] = NOT_READ  # tag -> image id
@@ -291,6 +294,10 @@ class HostObservation:
     def lacks(self, path: str) -> bool:
         """Whether a path is known not to exist: it was checked, and is missing."""
         return path in self.files and self.files[path].kind == "absent"
+
+    def real_path(self, path: str) -> str:
+        """Return the file that a link of root's leads to; any other path is returned as it is."""
+        return (self.files[path].behind if path in self.files else "") or path
 
     def listens_on(self, *ports: int) -> bool:
         """Whether a process on the host is known to listen on one of these ports."""

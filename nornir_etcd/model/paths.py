@@ -104,11 +104,19 @@ class Layout(NamedTuple):
     def pairs(self) -> dict[str, str]:
         """The path of the private key for each certificate that etcd's CA has signed, by the certificate's path."""
         return {
-            **{path: key_beside(path) for path in self.client_certificates},
+            **{path: self._key_beside(path) for path in self.client_certificates},
             self.apiserver_certificate: self.apiserver_key,
             self.certificate: self.key,
             self.peer_certificate: self.peer_key,
         }
+
+    def _key_beside(self, certificate: str) -> str:
+        return key_beside(certificate, like=(self.certificate, self.key))
+
+    @property
+    def former_cas(self) -> tuple[str, ...]:
+        """The paths that keep etcd's CA files once they were replaced under a running etcd."""
+        return tuple(dict.fromkeys(map(former_ca, (self.trusted_ca, self.peer_trusted_ca))))
 
     def with_certificates(self, paths: Iterable[str]) -> Layout:
         """Return a copy with these paths added to `client_certificates`."""
@@ -117,7 +125,7 @@ class Layout(NamedTuple):
     @property
     def ca_keys(self) -> dict[str, str]:
         """The path of each CA's private key, by its certificate's path. Only other tools keep these keys on hosts."""
-        return {path: key_beside(path) for path in (self.trusted_ca, self.peer_trusted_ca) if self.foreign}
+        return {path: self._key_beside(path) for path in (self.trusted_ca, self.peer_trusted_ca) if self.foreign}
 
     @property
     def links(self) -> dict[str, str]:
@@ -223,7 +231,7 @@ class Layout(NamedTuple):
         """All paths whose state an observation reads."""
         apiserver = (self.apiserver_manifest, self.apiserver_certificate, self.apiserver_key)
         kept = (self.former, self.other.former, self.moving, self.other.moving, self.stopped, self.other.stopped)
-        replaced = (*kept, self.apiserver_stopped, self.apiserver_mark, self.defragmenting)
+        replaced = (*kept, self.apiserver_stopped, self.apiserver_mark, self.defragmenting, *self.former_cas)
         etcd = (*self.links, *self.modes, f"{self.etcd}/..data")
         if self.foreign:
             etcd = (self.etcd, *self._etcd_certificates, *self.ca_keys.values(), *self.pairs, *self.pairs.values())
@@ -237,7 +245,7 @@ class Layout(NamedTuple):
         """The files whose content an observation reads, besides the unit. None of them contains a secret."""
         ours = () if self.foreign else (f"{self.ca_dir}/{CERTIFICATE}",)
         starts = (self.pod, self.apiserver_manifest, self.former, self.other.former)
-        return tuple(dict.fromkeys((*self.certificates, *starts, *ours)))
+        return tuple(dict.fromkeys((*self.certificates, *starts, *ours, *self.former_cas)))
 
     @property
     def certificates(self) -> tuple[str, ...]:
@@ -250,10 +258,22 @@ class Layout(NamedTuple):
         return (self.certificate, self.peer_certificate, self.trusted_ca, self.peer_trusted_ca)
 
 
-def key_beside(certificate: str) -> str:
-    """Return the path of a certificate's private key: `x.key` for `x.crt`, as in kubeadm, otherwise `x-key.pem`."""
+def key_beside(certificate: str, like: tuple[str, str] = ("", "")) -> str:
+    """Return the path of a certificate's private key.
+
+    Its name follows the example `like`, a certificate with its key, if that has the same extension. Otherwise it is
+    `x.key` for `x.crt`, as in kubeadm, and `x-key.pem` for `x.pem`, as in cfssl.
+    """
     stem, extension = posixpath.splitext(certificate)
+    other_stem, other_extension = posixpath.splitext(like[0])
+    if other_extension == extension and like[1].startswith(other_stem):
+        return stem + like[1].removeprefix(other_stem)
     return f"{stem}.key" if extension == ".crt" else f"{stem}-key{extension}"
+
+
+def former_ca(path: str) -> str:
+    """Return the path that keeps a CA file after it was replaced. Its time shows who has started with the old one."""
+    return f"{path}.former"
 
 
 def layout(settings: Settings) -> Layout:

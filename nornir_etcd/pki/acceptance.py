@@ -1,23 +1,19 @@
-"""Checks whether a certificate can be used: finds every reason why peers or clients would reject it."""
+"""Checks a certificate that this program has issued: it has no flaw, and is exactly what was requested."""
 
 from collections.abc import Iterator, Sequence
 from datetime import datetime
 
 from cryptography import x509
-from cryptography.exceptions import UnsupportedAlgorithm
-from cryptography.hazmat.primitives import hashes
 from OpenSSL import crypto
 
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import chain, keys
+from nornir_etcd.pki.flaws import Needs, find_flaws, is_weakly_signed
 from nornir_etcd.pki.leaf import REQUIRED_USAGES, LeafRequest
 
 _NO_CHECK_TIME = 0x200000
 """X509_V_FLAG_NO_CHECK_TIME (openssl/x509_vfy.h): this module checks dates itself, to suggest a remedy."""
-
-_WEAK_HASHES = (hashes.MD5, hashes.SHA1)
-"""The signature hashes that Go 1.18+ (InsecureAlgorithmError in crypto/x509) and OpenSSL 3 reject by default."""
 
 
 def certificate_faults(  # noqa: PLR0913 - the decision depends on all of them
@@ -58,11 +54,15 @@ def certificate_faults(  # noqa: PLR0913 - the decision depends on all of them
     cas = chain.build_chain(leaf, intermediates, certificates.load_all(trusted_pem + issuers_pem), usages)
     if not any(ca in trusted for ca in cas):
         cas = ()
+    needs = Needs((*request.dns_names, *request.ip_addresses), usages)
+    flaws = find_flaws(certificate_pem, needs, now, public_key=public_key)
     return [
-        *([] if leaf.public_key() == public_key else ["the certificate does not match its key"]),
+        *(flaw.text for flaw in flaws if flaw.kind in {"files", "chain"}),
         *chain.unreadable_by_etcd(trusted),
-        *_chain_faults(leaf, cas, trusted, usages),
-        *_request_faults(leaf, info, request),
+        *(() if is_weakly_signed(leaf) else _chain_faults(leaf, cas, trusted, usages)),
+        *(["is a CA itself"] if info.is_ca else []),
+        *(flaw.text for flaw in flaws if flaw.kind not in {"files", "chain"}),
+        *([] if info.key_type == request.key_type else [f"its key is {info.key_type}, expected {request.key_type}"]),
         *_date_faults(info, cas, now),
     ]
 
@@ -71,9 +71,7 @@ def _chain_faults(
     leaf: x509.Certificate, cas: chain.Chain, trusted: list[x509.Certificate], usages: Sequence[str]
 ) -> Iterator[str]:
     """Yield the reasons why peers and clients cannot verify a certificate against the trusted CAs."""
-    if _is_weakly_signed(leaf):
-        yield "signed with MD5 or SHA-1, which etcd refuses"
-    elif cas:
+    if cas:
         yield from chain.ca_faults(cas, usages) or _openssl_faults(leaf, cas)
     else:
         names = ", ".join(f"'{certificates.subject_of(ca)}'" for ca in trusted)
@@ -97,27 +95,7 @@ def _openssl_faults(leaf: x509.Certificate, cas: chain.Chain) -> list[str]:
     return []
 
 
-def _request_faults(leaf: x509.Certificate, info: certificates.CertificateInfo, request: LeafRequest) -> Iterator[str]:
-    """Yield each way in which a certificate falls short of the request: CA flag, names, usages and key type."""
-    if info.is_ca:
-        yield "is a CA itself"
-    names = {name.lower() for name in info.dns_names} | set(info.ip_addresses)
-    missing = [name for name in (*request.dns_names, *request.ip_addresses) if name.lower() not in names]
-    if missing:
-        yield f"lacks the name{'s' if len(missing) > 1 else ''} {', '.join(missing)}"
-    missing_usages = [usage for usage in REQUIRED_USAGES[request.usage] if usage not in info.usages]
-    key_usage = certificates.extension(leaf, x509.KeyUsage)
-    if key_usage is not None and not key_usage.digital_signature:  # TLS 1.3 requires it (RFC 8446, 4.4.2.2)
-        missing_usages.append("digitalSignature")
-    if missing_usages:
-        yield f"lacks the usage{'s' if len(missing_usages) > 1 else ''} {', '.join(missing_usages)}"
-    if info.key_type != request.key_type:
-        yield f"its key is {info.key_type}, expected {request.key_type}"
-
-
 def _date_faults(info: certificates.CertificateInfo, cas: chain.Chain, now: datetime) -> Iterator[str]:
-    if now < info.not_before:
-        yield f"not valid before {info.not_before:%Y-%m-%d %H:%M} UTC"
     if now >= info.not_after:
         yield f"expired on {info.not_after:%Y-%m-%d %H:%M} UTC"
     for ca in cas:
@@ -127,10 +105,3 @@ def _date_faults(info: certificates.CertificateInfo, cas: chain.Chain, now: date
         if info.not_after > ca.not_valid_after_utc:
             # Mentioning only the certificate's own date would be misleading.
             yield f"outlives its CA '{name}', which expires on {ca.not_valid_after_utc:%Y-%m-%d %H:%M} UTC"
-
-
-def _is_weakly_signed(leaf: x509.Certificate) -> bool:
-    try:
-        return isinstance(leaf.signature_hash_algorithm, _WEAK_HASHES)
-    except UnsupportedAlgorithm:
-        return False

@@ -55,18 +55,17 @@ class Authority:
 
 
 def load_authority(
-    certificate_pem: bytes, key_pem: bytes, *, now: datetime, passphrase: bytes | None = None
+    certificate_pem: bytes, key_pem: bytes, *, now: datetime, passphrase: bytes | None = None, needs_root: bool = True
 ) -> Authority:
     """Return a CA from its certificate and key.
-
-    An intermediate CA needs its issuers in the same PEM, up to a self-signed root, because gRPC and OpenSSL require the
-    root (see pki.chain).
 
     Args:
         certificate_pem: the CA certificate; in a bundle, the first certificate signs.
         key_pem: the CA's private key.
         now: the time at which the CA must be valid, with a time zone.
         passphrase: the key's passphrase, if it has one.
+        needs_root: whether an intermediate CA needs its issuers in the same PEM, up to a self-signed root. Clients with
+            OpenSSL require that (see pki.chain). Those of a cluster that already runs without it evidently do not.
 
     Raises:
         PkiError: the certificate is unreadable, is not a CA, must not sign certificates, does not match the key, is not
@@ -86,10 +85,10 @@ def load_authority(
     _check_dates(certificate, now)
     usages = tuple(certificates.USAGES)
     issuers = () if chain.is_root(certificate) else chain.build_chain(certificate, (), bundled, usages)
-    if not (issuers or chain.is_root(certificate)):
+    if needs_root and not (issuers or chain.is_root(certificate)):
         raise PkiError(
             f"{name} was issued by '{info.issuer}', and its file lacks the certificates up to a root",
-            remedy="append the certificates of its issuers, the root last: gRPC and OpenSSL trust nothing without it",
+            remedy="append the certificates of its issuers, the root last: OpenSSL trusts nothing without it",
         )
     for issuer in issuers:
         _check_dates(issuer, now)
@@ -197,6 +196,6 @@ def _check_dates(certificate: x509.Certificate, now: datetime) -> None:
     start = certificate.not_valid_before_utc
     end = certificate.not_valid_after_utc
     if now >= end:
-        raise PkiError(f"{name} expired on {end:%Y-%m-%d %H:%M} UTC")
+        raise PkiError(f"{name} expired on {end:%Y-%m-%d %H:%M} UTC", remedy="run `nornir-etcd certs`")
     if now < start:
         raise PkiError(f"{name} is not valid before {start:%Y-%m-%d %H:%M} UTC", remedy="check this machine's clock")

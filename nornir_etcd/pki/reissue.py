@@ -1,18 +1,20 @@
-"""Issues a certificate again: the same subject, names, usages and type of key, with a new key and new dates."""
+"""Issues a certificate again, with a new key and new dates. It keeps what it has, and gets what it lacks."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from datetime import datetime, timedelta
 from ipaddress import ip_address
 
 from cryptography import x509
 
 from nornir_etcd.pki import keys
-from nornir_etcd.pki.authority import Authority, authority_key_identifier
-from nornir_etcd.pki.certificate import CertificateInfo, describe, load_certificate
+from nornir_etcd.pki.authority import Authority, authority_key_identifier, key_usage
+from nornir_etcd.pki.certificate import USAGES, CertificateInfo, describe, extension, load_certificate
 from nornir_etcd.pki.leaf import (
     LEAF_DAYS,
     Leaf,
     LeafRequest,
+    alternative_names,
+    key_usages,
     sign_leaf,
     split_alternative_names,
 )
@@ -40,13 +42,15 @@ def _keep_name(name: str) -> str:
     return name
 
 
-def reissue(
+def reissue(  # noqa: PLR0913 - all but four are optional
     authority: Authority,
     pem: bytes,
     request: LeafRequest,
     *,
     now: datetime,
     exchange: Callable[[str], str] = _keep_name,
+    usages: Sequence[str] = (),
+    key: keys.PrivateKey | None = None,
 ) -> Leaf:
     """Return a new key and a certificate with the subject and extensions of an existing certificate.
 
@@ -56,23 +60,33 @@ def reissue(
         request: the lifetime of the new certificate, and names to add to it.
         now: the current time, with a time zone.
         exchange: a function that maps each name or address in the existing certificate to its replacement.
+        usages: the extended key usages that the new certificate must allow.
+        key: the new key, if the certificate shares one with another; by default, one of the same type is made.
 
     Raises:
         PkiError: the certificate is unreadable, the CA has expired, or a name is not allowed in a certificate.
     """
     certificate = load_certificate(pem)
-    describe(pem)  # This raises PkiError if the extensions are unreadable.
-    key = keys.make_key_like(certificate.public_key())
+    info = describe(pem)  # This raises PkiError if the extensions are unreadable.
+    key = key or keys.make_key_like(certificate.public_key())
     builder = x509.CertificateBuilder().subject_name(_new_subject(certificate.subject, exchange))
-    for extension in certificate.extensions:
-        value: x509.ExtensionType = extension.value
+    for present in certificate.extensions:
+        value: x509.ExtensionType = present.value
         if isinstance(value, x509.SubjectKeyIdentifier):
             value = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
         elif isinstance(value, x509.AuthorityKeyIdentifier):
             value = authority_key_identifier(authority)
         elif isinstance(value, x509.SubjectAlternativeName):
             value = _new_alternative_names(value, request, exchange)
-        builder = builder.add_extension(value, critical=extension.critical)
+        elif isinstance(value, x509.ExtendedKeyUsage):
+            value = x509.ExtendedKeyUsage([*value, *(USAGES[usage] for usage in usages if not info.allows(usage))])
+        elif isinstance(value, x509.KeyUsage) and usages and not value.digital_signature:
+            value = key_usage(*key_usages(key))
+        elif isinstance(value, x509.BasicConstraints) and usages:  # `openssl req -x509` makes every certificate a CA.
+            value = x509.BasicConstraints(ca=False, path_length=None)
+        builder = builder.add_extension(value, critical=present.critical)
+    if extension(certificate, x509.SubjectAlternativeName) is None and (names := alternative_names(request)):
+        builder = builder.add_extension(names, critical=False)
     return sign_leaf(authority, builder, key, request, now)
 
 

@@ -100,13 +100,20 @@ class StoreContent(NamedTuple):
         cause = "the CA, or the host's certificate or key, is missing"
         raise PkiError(f"{self.directory}", host=host, found=cause, remedy=RUN_CERTS)
 
-    def authority(self, *, now: datetime, passphrase: bytes | None = None, name: str | None = None) -> Authority:
+    def folder_of(self, name: str) -> Path:
+        """Return the folder with the files of a CA."""
+        return self.directory if name == CLUSTER else self.directory / "authorities" / name
+
+    def authority(
+        self, *, now: datetime, passphrase: bytes | None = None, name: str | None = None, needs_root: bool = True
+    ) -> Authority:
         """Load a CA with its private key, which is only needed to issue certificates.
 
         Args:
             now: the time at which the CA must be valid, with a time zone.
             passphrase: the key's passphrase; None if it has none.
             name: the CA's name; None for the signing CA.
+            needs_root: see `load_authority`.
 
         Raises:
             PkiError: the CA or its key is missing or unusable.
@@ -119,7 +126,7 @@ class StoreContent(NamedTuple):
                 remedy=f"put the CA's files there as {CA_CERTIFICATES[0]} and {CA_KEYS[0]} (mode 0600)",
             )
         try:
-            return load_authority(ca.certificate, ca.key, now=now, passphrase=passphrase)
+            return load_authority(ca.certificate, ca.key, now=now, passphrase=passphrase, needs_root=needs_root)
         except PkiError as error:
             error.thing = f"{self.directory}: {error.thing}"
             raise

@@ -19,7 +19,7 @@ Touches = Literal["controller", "etcd", "membership", "nothing", "image", "files
 - files: the certificates on a host, or the API server there.
 - manifest: the member's manifest, which restarts the member.
 - data: the member's data, which is renamed or rewritten while the member is stopped.
-- running: the database, the alarms or the role of a member that keeps running, by an RPC.
+- running: the database, the alarms or the role of a member, by an RPC; or only its process, which restarts.
 
 For a systemd service, "manifest" means its unit, "container" one run of the service, and "image" the binaries of a
 release.
@@ -84,6 +84,7 @@ class Action(str, Enum):
     ADD_CA = "add-ca", "controller", "none"
     SWITCH_SIGNER = "switch-signer", "controller", "none"
     RETIRE_CA = "retire-ca", "controller", "none"
+    RENEW_CA = "renew-ca", "controller", "none"
     ISSUE_CLIENT = "issue-client", "controller", "none"
     ISSUE_CERTIFICATE = "issue-certificate", "controller", "none"
     ISSUE_APISERVER = "issue-apiserver", "controller", "none"
@@ -93,12 +94,14 @@ class Action(str, Enum):
     PREPARE_MEMBER = "prepare-member", "files", "none"
     PLACE_APISERVER_FILES = "place-apiserver-files", "files", "none"
     REPLACE_APISERVER = "replace-apiserver", "files", "none"
+    RESTART_APISERVER = "restart-apiserver", "files", "none"
     REPLACE_ETCD_SERVERS = "replace-etcd-servers", "files", "none"
     MARK_APISERVER = "mark-apiserver", "files", "none"
     UNMARK_APISERVER = "unmark-apiserver", "files", "none"
     UPDATE_KUBEADM_SERVERS = "update-kubeadm-servers", "etcd", "none"
     START_MEMBER = "start-member", "manifest", "restart"
     REPLACE_MANIFEST = "replace-manifest", "manifest", "restart"
+    RESTART_MEMBER = "restart-member", "running", "restart"
     PUT_MANIFEST_BACK = "put-manifest-back", "manifest", "none"
     MOVE_MEMBER = "move-member", "manifest", "restart"
     MOVE_BACK = "move-back", "manifest", "restart"

@@ -34,6 +34,10 @@ AS_DUE = Renewal()
 """The default renewal, which covers only certificates that are due."""
 
 
+class Attended(NamedTuple):
+    """The input of a command that a person runs. Only such a command plans what needs a confirmation."""
+
+
 class DesiredState(NamedTuple):
     """The expected state of one cluster and the command's inputs, which every planner and every action gets.
 

@@ -5,7 +5,7 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.plan.apiserver.certificates import plan_apiserver_rotation
-from nornir_etcd.plan.certificates import ca_rotation
+from nornir_etcd.plan.certificates import ca_rotation, expired_ca
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.deploy import plan_deploy
 from nornir_etcd.plan.deployment import (
@@ -17,13 +17,19 @@ from nornir_etcd.plan.step import Plan, ordered_waves
 
 
 def plan_renewal(desired: DesiredState, state: ClusterState, store: StoreContent) -> Plan:
-    """Plan to issue and install the certificates that are missing or due for renewal, and nothing else."""
+    """Plan to issue and install the certificates that are missing, flawed or due. Only a new CA file restarts etcd."""
+    if signing := expired_ca.plan_signing(desired, state, store):
+        return signing
     planned = plan_certificates(desired, state, store, required=True)
     unclaimed = origin.unclaimed_data_refusals(state, {step.host for step in planned.place})
     if refusals := (*planned.refusals, *ansible_role.role_refusals(state), *unclaimed):
         return Plan(refusals=refusals)
-    notes = ansible_role.role_notes(state, {}) if planned.place else ()
-    return Plan(ordered_waves(planned.issue, planned.copy_waves(state)), notes=notes + planned.notes)
+    notes = (*(ansible_role.role_notes(state, {}) if planned.place else ()), *planned.notes)
+    if waves := ordered_waves(planned.issue, planned.copy_waves(state)):
+        again = any(expired_ca.may_need_restart(member, desired.now) for member in state.on(desired.scope))
+        return Plan(waves, notes=notes, again=again, consents=planned.consents)
+    restarts = expired_ca.plan_restarts(desired, state, store)
+    return restarts._replace(notes=(*notes, *restarts.notes))
 
 
 def plan_rotation(desired: DesiredState, state: ClusterState, store: StoreContent) -> Plan:

@@ -47,7 +47,10 @@ def _cluster_phrase(verb: str, past: str, thing: str) -> SummaryPhrase:
 
 
 _BY_HOSTS = {
-    (Action.REPLACE_MANIFEST, Action.AWAIT_RESTART, Action.PUT_MANIFEST_BACK): _phrase("restart", "restarted"),
+    (Action.REPLACE_MANIFEST, Action.RESTART_MEMBER, Action.AWAIT_RESTART, Action.PUT_MANIFEST_BACK): _phrase(
+        "restart", "restarted"
+    ),
+    (Action.RESTART_APISERVER,): _phrase("restart", "restarted", "API server"),
     (Action.MOVE_MEMBER,): _phrase("move", "moved", after=" to another form of deployment"),
     (Action.ROLL_BACK_MEMBER, Action.MOVE_BACK): _phrase("roll back", "rolled back"),
     (Action.READDRESS_MEMBER,): _phrase("change", "changed", before="the address of "),
@@ -64,6 +67,7 @@ _BY_CLUSTERS = {
     ),
 }
 _ROTATION = {
+    Action.RENEW_CA: _cluster_phrase("renew", "renewed", "the CA"),
     Action.ADD_CA: _cluster_phrase("add", "added", "a new CA"),
     Action.SWITCH_SIGNER: _cluster_phrase("switch", "switched", "to the new CA"),
     Action.RETIRE_CA: _cluster_phrase("retire", "retired", "the old CA"),

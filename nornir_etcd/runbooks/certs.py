@@ -14,6 +14,7 @@ from nornir_etcd.runbooks.arguments import (
     Results,
 )
 from nornir_etcd.runbooks.calling import builtin_command, run
+from nornir_etcd.runbooks.certificate_options import Ask, Repair
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -28,6 +29,8 @@ def certs(
     hosts: Hosts = None,
     overrides: Overrides = None,
     dry_run: DryRun = None,
+    repair: Repair = False,
+    ask: Ask = None,
     canary: Canary = 0,
     batch: Batch = 0,
     max_failures: MaxFailures = 0,
@@ -37,8 +40,8 @@ def certs(
 ) -> "Report":
     """Issue, show and renew certificates, or replace the CA.
 
-    Without a subcommand, issues the certificates that are missing or whose names have changed, and installs them on the
-    hosts. It also replaces those that are due, but for expired or expiring certificates use `certs renew`. No member is
-    restarted.
+    Without a subcommand, issues the certificates that are missing, due or flawed, and installs them on the hosts. A
+    flaw is a key that does not fit, another CA, or a missing name or usage. No member is restarted, unless its CA has
+    expired: that CA is signed again after a confirmation.
     """
     return run(certs, locals())

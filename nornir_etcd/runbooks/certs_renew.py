@@ -16,6 +16,7 @@ from nornir_etcd.runbooks.arguments import (
     Results,
 )
 from nornir_etcd.runbooks.calling import builtin_command, run
+from nornir_etcd.runbooks.certificate_options import Ask, Repair
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -40,6 +41,8 @@ def certs_renew(
         ),
     ] = None,
     force: Annotated[bool, Option("Also renew certificates that are not due.")] = False,
+    repair: Repair = False,
+    ask: Ask = None,
     canary: Canary = 0,
     batch: Batch = 0,
     max_failures: MaxFailures = 0,

@@ -5,23 +5,27 @@ from __future__ import annotations
 import os
 import re
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.paths import former_ca
 from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import keys, pem
 from nornir_etcd.pki import trust as trusts
 from nornir_etcd.pki.authority import Authority
+from nornir_etcd.pki.expired_ca import with_newest_versions
 from nornir_etcd.pki.store_content import CA_CERTIFICATES, CA_KEYS, RUN_CERTS, Pair, StoreContent
 from nornir_etcd.pki.trust import CLUSTER, Trust
 from nornir_etcd.signers import private_files
 from nornir_etcd.signers.passphrase import ca_passphrase
 
 if TYPE_CHECKING:
+    from cryptography import x509
+
     from nornir_etcd.pki.leaf import Leaf
 
 
@@ -46,15 +50,20 @@ class CertificateStore:
 
     etcd's own CAs are in `authorities/NAME/ca.pem` and `ca-key.pem`. In the file of an intermediate CA, its issuers
     follow it. `trust.json` stores which CA signs and which ones are trusted. Without this file, only the cluster's CA
-    is used. While two CAs are trusted, `trusted.pem` contains both. The files of a former CA are kept.
+    is used. While two CAs are trusted, `trusted.pem` contains both. The files of a former CA are kept. In a cluster
+    that another tool built, `authorities` has any further CAs, such as one for the peers.
 
     Args:
         directory: the folder; created by the first write.
         passphrase: returns the passphrase of the CA's key; called when the key is read or written.
+        needs_root: whether an intermediate CA only signs if its file also has its root.
     """
 
-    def __init__(self, directory: Path, passphrase: Callable[[], bytes | None] = lambda: None) -> None:
+    def __init__(
+        self, directory: Path, passphrase: Callable[[], bytes | None] = lambda: None, *, needs_root: bool = True
+    ) -> None:
         self.directory = directory
+        self._needs_root = needs_root
         self._passphrase = passphrase
         self._members = directory / "members"
         self._authorities = directory / "authorities"
@@ -95,7 +104,29 @@ class CertificateStore:
         Raises:
             PkiError: the CA, its key or the key's passphrase is missing or unusable.
         """
-        return self.read().authority(now=now, passphrase=self._passphrase(), name=name)
+        return self.read().authority(now=now, passphrase=self._passphrase(), name=name, needs_root=self._needs_root)
+
+    def key_of(self, name: str) -> keys.PrivateKey:
+        """Load the private key of a CA, even if the CA has expired.
+
+        Raises:
+            PkiError: the key or its passphrase is missing or unusable.
+        """
+        return keys.load_key(self.read().authorities[name].key or b"", self._passphrase())
+
+    def replace_expired_cas(self, versions: Sequence[x509.Certificate], *, now: datetime) -> None:
+        """Put newer versions in place of expired CAs, in every file that has them. The former file is kept beside it.
+
+        Raises:
+            PkiError: a file cannot be written.
+        """
+        stored = self.read()
+        paths = [stored.folder_of(name) / file for name in stored.authorities for file in CA_CERTIFICATES]
+        with private_files.lock_for_writing(self.directory, self._members):
+            for path in (*paths, self.directory / BUNDLE):
+                present = _read_certificates(path) or b""
+                if (newest := with_newest_versions(present, versions, now)) != present:
+                    private_files.write_private_files((Path(former_ca(str(path))), present), (path, newest))
 
     def controller_files(self, stored: StoreContent) -> dict[str, bytes]:
         """Return the controller's own certificates by path: its client certificate and the trusted CAs.
@@ -364,4 +395,5 @@ def _read_pairs(folder: Path) -> dict[str, Pair]:
 def store_of(cluster: Cluster) -> CertificateStore:
     """Return a cluster's certificate store on the controller."""
     settings = cluster.members[0].settings
-    return CertificateStore(Path(settings.generate_certs_dir), lambda: ca_passphrase(settings))
+    needs_root = settings.etcd_preset == "cfssl"
+    return CertificateStore(Path(settings.generate_certs_dir), lambda: ca_passphrase(settings), needs_root=needs_root)

@@ -6,7 +6,7 @@ from functools import partial
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.actions.work import StepWork, carries_out
-from nornir_etcd.apply.certificates import issue
+from nornir_etcd.apply.certificates import expired_ca, issue
 from nornir_etcd.apply.certificates.existing import place_renewed, renew_existing
 from nornir_etcd.apply.certificates.place import place_files
 from nornir_etcd.plan.actions import Action
@@ -63,6 +63,39 @@ def _switch_signer(work: StepWork) -> None:
 def _retire_ca(work: StepWork) -> None:
     """End a CA rotation: the old CA is no longer trusted. Its files stay."""
     store_of(work.cluster).retire_previous_ca()
+
+
+@carries_out(
+    Action.RENEW_CA,
+    needs="the CA has expired; it is self-signed and its key is available, or a host has a newer certificate of it",
+    proof="the CA is read again, and is valid",
+    undo="none needed: the certificates that it has signed stay valid; its former file is kept beside it",
+)
+def _renew_ca(work: StepWork) -> None:
+    """Give an expired CA a new certificate with the same name and key, in the controller's folder."""
+    expired_ca.renew_ca(work.cluster, work.observation)
+
+
+@carries_out(
+    Action.RESTART_MEMBER,
+    needs="the member rejects new connections, because it still runs with a CA file that was replaced",
+    proof="a new etcd runs, and the member answers a linearizable read",
+    undo="none needed: its files do not change",
+)
+def _restart_member(task: Task, work: StepWork) -> Result:
+    """Restart the member, so that it reads its CA files again."""
+    return expired_ca.restart_member(task, work.cluster, work.observation)
+
+
+@carries_out(
+    Action.RESTART_APISERVER,
+    needs="the API server still runs with a CA for etcd that has expired",
+    proof="a new container runs, and reports that it is ready, if it can be asked",
+    undo="none needed: its files do not change",
+)
+def _restart_apiserver(task: Task, work: StepWork) -> Result:
+    """Restart the host's API server, so that it reads etcd's CA again."""
+    return expired_ca.restart_apiserver(task, work.cluster)
 
 
 _issues = partial(

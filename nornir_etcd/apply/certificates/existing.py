@@ -2,6 +2,7 @@
 
 import posixpath
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from datetime import datetime, timezone
 
 from nornir.core.task import Result, Task
@@ -13,18 +14,21 @@ from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation, FileState
-from nornir_etcd.model.paths import CERTIFICATE_MODE, DIRECTORY_MODE, KEY_MODE
+from nornir_etcd.model.paths import CERTIFICATE_MODE, DIRECTORY_MODE, KEY_MODE, former_ca
 from nornir_etcd.model.state import cluster_state
+from nornir_etcd.pki.authority import Authority
+from nornir_etcd.pki.keys import PrivateKey, load_key, without_keys
+from nornir_etcd.pki.leaf import Leaf, issue
 from nornir_etcd.pki.reissue import reissue
 from nornir_etcd.pki.store_content import Pair
+from nornir_etcd.plan.certificates.ca_files import expected_ca_files, is_new
 from nornir_etcd.plan.certificates.copies import (
-    CertificateCopy,
-    ExistingCertificate,
     existing_certificates,
     host_not_in_inventory,
-    is_new,
 )
-from nornir_etcd.plan.certificates.existing import missing_ca_keys, missing_cas
+from nornir_etcd.plan.certificates.existing import is_unsafe_link, missing_ca_keys, renewal_reasons
+from nornir_etcd.plan.certificates.existing_certificate import CertificateCopy, ExistingCertificate
+from nornir_etcd.plan.certificates.judgement import is_closed_to_etcd
 from nornir_etcd.plan.desired import Renewal
 from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.push import MakeDirectory, MakeUser, WriteFile
@@ -49,17 +53,31 @@ def renew_existing(task: Task, cluster: Cluster, observation: ClusterObservation
     now = datetime.now(tz=timezone.utc)
     diff = ""
     state = cluster_state(cluster, observation)
-    for certificate in existing_certificates(state, store.read()):
-        if certificate.owner != task.host.name or host_not_in_inventory(certificate, state):
-            continue
-        if reason := certificate.renewal_reason(now, renewal):
-            diff += f"{certificate.name}.pem: {reason}\n"
+    content = store.read()
+    certificates = existing_certificates(state, content)
+    reasons = renewal_reasons(certificates, now, renewal)
+    new_keys: dict[tuple[str, str], PrivateKey] = {}
+    for certificate in certificates:
+        is_own = certificate.owner == task.host.name and not host_not_in_inventory(certificate, state)
+        if is_own and certificate.name in reasons:
+            diff += f"{certificate.name}.pem: {reasons[certificate.name]}\n"
             if not task.is_dry_run():
-                model = certificate.template.pem
-                exchange = certificate.replace_name
-                leaf = reissue(store.authority(now=now), model, certificate.request, now=now, exchange=exchange)
+                authority = store.authority(now=now, name=certificate.signer(content))
+                leaf = renewed_leaf(certificate, authority, now, new_keys.get(certificate.key_file))
+                new_keys[certificate.key_file] = load_key(leaf.key_pem, test_primes=False)
                 store.write_leaf(certificate.name, leaf)
     return Result(task.host, changed=bool(diff), diff=diff)
+
+
+def renewed_leaf(
+    certificate: ExistingCertificate, authority: Authority, now: datetime, key: PrivateKey | None = None
+) -> Leaf:
+    """Return a new certificate like the template, without its flaws. `key` is the new key, if it shares one."""
+    request = certificate.request
+    has_template = certificate.template.info is not None
+    model = certificate.template.pem if has_template else issue(authority, request, now=now).certificate_pem
+    exchange = certificate.replace_name
+    return reissue(authority, model, request, now=now, exchange=exchange, usages=certificate.usages, key=key)
 
 
 def place_renewed(task: Task, cluster: Cluster, observation: ClusterObservation, *, first_start: bool) -> Result:
@@ -92,19 +110,21 @@ def place_renewed(task: Task, cluster: Cluster, observation: ClusterObservation,
         and not host_not_in_inventory(certificate, state)
         and (reason := certificate.stale_reason(copy))
     ]
-    cas = missing_cas(member, state)
+    cas = expected_ca_files(member, state, store)
     ca_keys = missing_ca_keys(member, state, store)
-    lines = [*(f"{path} is absent" for path in (*cas, *ca_keys)), *(reason for _, _, reason in stale)]
+    lines = [*(ca.reason for ca in cas.values()), *(f"{path} is absent" for path in ca_keys)]
+    lines += [reason for _, _, reason in stale]
     if first_start:
         lines.append(f"{member.paths.data} is to be prepared")
     if lines and not task.is_dry_run():
-        files = [WriteFile(path, text.encode(), CERTIFICATE_MODE) for path, text in cas.items()]
+        files = [file for path, ca in cas.items() for file in _ca_files(member, path, ca.content)]
         files += [WriteFile(path, store.ca.key or b"", KEY_MODE) for path in ca_keys]
         files += [file for certificate, copy, _ in stale for file in _renewed_files(certificate, copy)]
+        files = list({file.path: file for file in files}.values())  # Two certificates may share a key.
         write_to_host(task, [*_missing_folders(member, files, first_start=first_start), *files])
-        renewed = {copy.path: certificate.pair.certificate or b"" for certificate, copy, _ in stale if certificate.pair}
-        ports = {member.client_port: member.paths.certificate, PEER_PORT: member.paths.peer_certificate}
-        await_served(task, member, {port: renewed[path] for port, path in ports.items() if path in renewed})
+        numbers = {"client": member.client_port, "peer": PEER_PORT}
+        pairs = {port: certificate.pair or Pair() for certificate, copy, _ in stale for port in copy.ports}
+        await_served(task, member, {numbers[port]: pair.certificate or b"" for port, pair in pairs.items()})
     return Result(task.host, changed=bool(lines), diff="".join(f"{line}\n" for line in lines))
 
 
@@ -113,23 +133,42 @@ def _renewed_files(certificate: ExistingCertificate, copy: CertificateCopy) -> I
 
     A new host has no such files, so the files of an existing member serve as the model.
     """
-    model = copy if copy.info is not None else certificate.template
-    pair = certificate.pair or Pair()
     member = copy.member
+    model = certificate.template if is_new(member) else copy
+    pair = certificate.pair or Pair()
     for path, model_path, pem, mode in (
         (copy.key, model.key, pair.key, KEY_MODE),
         (copy.path, model.path, pair.certificate, CERTIFICATE_MODE),
     ):
         file = model.member.host.files.get(model_path) or FileState("absent")
-        if file.kind == "link":
-            remedy = "renew it with the tool that created the link"
-            raise PkiError(f"{model_path} is a link, not a file", host=member.name, remedy=remedy)
         # The IDs of users may differ between hosts, except for root's.
-        new_owner = "" if file.owner in {"", "0:0"} else member.paths.user
-        # The Pods of the Ansible role mount single files, not their folder.
-        is_mounted = path in {mount.host_path for mount in member.mounts}
-        owner = file.owner if model is copy else new_owner
-        yield WriteFile(path, pem or b"", file.mode or mode, owner=owner, is_mounted=is_mounted)
+        is_kept = file.owner == "0:0" or (model is copy and bool(file.owner))
+        is_kept = is_kept and not (copy.is_served and is_closed_to_etcd(member, path))
+        owner = file.owner if is_kept else member.paths.user
+        yield _replacement(member, WriteFile(path, pem or b"", file.mode or mode, owner=owner))
+
+
+def _ca_files(member: MemberState, path: str, content: bytes) -> Iterator[WriteFile]:
+    """Yield a CA file with the mode and owner of the present one, after a copy of that one."""
+    if path in member.host.texts:
+        former = without_keys(member.host.texts[path].encode())
+        yield WriteFile(former_ca(path), former, CERTIFICATE_MODE)
+    yield _replacement(member, WriteFile(path, content, CERTIFICATE_MODE, keeps_access=True))
+
+
+def _replacement(member: MemberState, file: WriteFile) -> WriteFile:
+    """Return the item that writes a file, or the file behind it if it is a link.
+
+    Raises:
+        PkiError: it is a link that root does not own.
+    """
+    if is_unsafe_link(member, file.path):
+        problem = f"{file.path} is a link that root does not own"
+        raise PkiError(problem, host=member.name, remedy="if it leads to the right file, run `chown -h root` on it")
+    real = member.host.real_path(file.path)
+    # The Pods of the Ansible role mount single files, not their folder.
+    is_mounted = not {file.path, real}.isdisjoint(mount.host_path for mount in member.mounts)
+    return replace(file, path=real, is_mounted=is_mounted)
 
 
 def _missing_folders(

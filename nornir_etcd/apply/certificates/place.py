@@ -11,10 +11,11 @@ from nornir_etcd.exceptions import PkiError, StepFailed
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
-from nornir_etcd.model.paths import CA, CERTIFICATE, CERTIFICATE_MODE, DIRECTORY_MODE, KEY, KEY_MODE
+from nornir_etcd.model.paths import CA, CERTIFICATE, CERTIFICATE_MODE, DIRECTORY_MODE, KEY, KEY_MODE, former_ca
 from nornir_etcd.observe.member import served_certificates
 from nornir_etcd.pki.acceptance import certificate_faults
 from nornir_etcd.pki.certificate import CertificateInfo, describe
+from nornir_etcd.pki.expired_ca import has_expired_ca
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.certificates.choice import general_ca
 from nornir_etcd.plan.certificates.issue import ca_file_without_key, certificate_differences, leaf_request
@@ -135,6 +136,8 @@ def _certificate_files(member: MemberState, store: StoreContent) -> list[PushIte
         )
     files = ((CERTIFICATE, certificate, CERTIFICATE_MODE), (KEY, key, KEY_MODE), (CA, trusted, CERTIFICATE_MODE))
     items: list[PushItem] = [MakeUser(owner), MakeDirectory(paths.etcd, DIRECTORY_MODE, owner)]
+    if has_expired_ca(former := member.host.texts.get(paths.trusted_ca, "").encode(), now):
+        items.append(WriteFile(former_ca(paths.trusted_ca), former, CERTIFICATE_MODE))
     items.append(SwitchDirectory(paths.etcd, files, owner))
     if member.host.lacks(paths.ca) and (general := general_ca(member.settings, store)):
         items.append(WriteFile(paths.ca, general, CERTIFICATE_MODE))

@@ -17,10 +17,10 @@ from nornir_etcd.pki.certificate import (
     trust_anchors,
 )
 from nornir_etcd.plan.certificates.ca_rotation import MANUAL_ROTATION_URL
-from nornir_etcd.plan.deployment.ansible_role import present_layout
+from nornir_etcd.plan.certificates.expired_ca import RUN_CERTS
+from nornir_etcd.plan.certificates.judgement import CONTROLLER, ca_path, checked_ports, verifying_cas
 from nornir_etcd.unknown import Maybe, Unknown
 
-CONTROLLER = "the controller's CA"
 RISK = "every certificate of that CA, such as a kubelet's client certificate, can read and write all data in etcd"
 OWN_CA = "https://kubernetes.io/docs/setup/best-practices/certificates/ (etcd-ca)"
 
@@ -30,7 +30,7 @@ check = Checks()
 def has_known_ca(facts: ClusterFacts, name: str) -> bool:
     """Only members with a port whose CA is known."""
     member = facts.state.member(name)
-    ports = pem.checked_ports(member)
+    ports = checked_ports(member)
     return any(member.tls(port) == "mutual" or _server_ca(facts.state, member, port) for port in ports)
 
 
@@ -60,25 +60,16 @@ def _server_ca(state: ClusterState, member: MemberState, port: Port) -> bytes | 
 def trusted_cas(check: Check, member: MemberState, port: Port) -> dict[str, bytes]:
     """Return the CAs that must have signed a port's certificate, by path or name.
 
-    A CA file that could not be read is added to `check.doubts`. The controller only connects to the client port, so its
-    CA does not matter for a peer port with a different CA.
+    A CA file that could not be read is added to `check.doubts`.
     """
     if member.tls(port) != "mutual":
         ca = _server_ca(check.state, member, port)
         return {CONTROLLER: ca} if ca else {}
-    path = _ca_path(member, port)
-    disk = pem.file_content(member, path)
-    cas = {} if isinstance(disk, Unknown) else {path: disk}
-    if check.state.cluster.ca is not None and member.tls("client") == "mutual" and path == _ca_path(member, "client"):
-        cas[CONTROLLER] = check.state.cluster.ca
+    disk = pem.file_content(member, ca_path(member, port))
+    cas = verifying_cas(member, port, check.state.cluster.ca)
     if isinstance(disk, Unknown) and (member.host.error is None or not cas):
         check.doubts.append(disk)
     return cas
-
-
-def _ca_path(member: MemberState, port: Port) -> str:
-    paths = present_layout(member)
-    return paths.trusted_ca if port == "client" else paths.peer_trusted_ca
 
 
 @check.cluster(
@@ -97,11 +88,12 @@ def _check_expiring(check: Check) -> Finding:
 
     Remedy: Run `nornir-etcd certs rotate-ca` while the CA is valid. If the cluster's CA expires too, set
     `etcd_ca` to `dedicated` first, because a CA below it ends with it. If another tool manages the certificates,
-    replace the CA by hand.
+    replace the CA by hand. Once it has expired, run `nornir-etcd certs`: it signs a self-signed CA that only etcd uses
+    again, after a confirmation, and prints the steps for any other.
     """
     cas: list[tuple[CertificateInfo, str]] = []
     for member in check.state.members:
-        for port in pem.checked_ports(member):
+        for port in checked_ports(member):
             for place, ca in trusted_cas(check, member, port).items():
                 full_place = place if place == CONTROLLER else f"{place} on {member.name}"
                 in_use = check.maybe(pem.parse_pem(ca, partial(_signing_cas, check, member, port), full_place))
@@ -111,14 +103,22 @@ def _check_expiring(check: Check) -> Finding:
     first, place = min(cas, key=lambda ca: ca[0].not_after)
     critical = max(member.settings.etcd_ca_critical_days for member in check.state.members)
     warning = max(member.settings.etcd_ca_warning_days for member in check.state.members)
-    remedy = (
-        f"replace it while it is valid: trust both CAs, issue new certificates, "
-        f"then drop the old CA ({MANUAL_ROTATION_URL})"
-    )
-    if check.state.cluster.managed:
-        remedy = f"{_rotation_command(check)} while it is valid"
     check = check.showing(subject=first.subject, place=place)
+    remedy = expiry_remedy(check, first)
     return pem.evaluate_lifetime(check, first, f"the CA '{first.subject}'", (critical, warning), remedy)
+
+
+def expiry_remedy(check: Check, ca: CertificateInfo) -> str:
+    """Return what to do about a CA that expires soon, or has expired."""
+    cluster = check.state.cluster
+    if ca.not_after <= check.facts.now and cluster.declared and cluster.has_mutual_tls:
+        return f"{RUN_CERTS}, which signs the CA again with its key, or prints the steps"
+    if ca.not_after <= check.facts.now:
+        return "sign the CA again with the same name and key, install it on all members and clients, and restart them"
+    if cluster.managed:
+        return f"{_rotation_command(check)} while it is valid"
+    steps = "trust both CAs, issue new certificates, then drop the old CA"
+    return f"replace it while it is valid: {steps} ({MANUAL_ROTATION_URL})"
 
 
 def _rotation_command(check: Check) -> str:
@@ -224,7 +224,7 @@ def _trusted_fingerprints(member: MemberState, state: ClusterState) -> Maybe[fro
     """Return the fingerprints of all CAs that the member trusts, for clients and for peers."""
     all_fingerprints = frozenset[str]()
     for port in _mutual_ports(state):
-        port_fingerprints = _fingerprints(member, _ca_path(member, port))
+        port_fingerprints = _fingerprints(member, ca_path(member, port))
         if isinstance(port_fingerprints, Unknown):
             return port_fingerprints
         all_fingerprints |= port_fingerprints

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
-from nornir_etcd.etcd.transport import MODES_WITH_CERT_FILES, Port
+from nornir_etcd.etcd.transport import Port
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki.certificate import CertificateInfo, days_left, describe, expires_within
-from nornir_etcd.plan.deployment.ansible_role import present_layout
+from nornir_etcd.plan.certificates.judgement import certificate_path, checked_ports
 from nornir_etcd.report.figures import until
 from nornir_etcd.report.model import Severity
 from nornir_etcd.unknown import Maybe, Unknown
@@ -31,12 +31,6 @@ class MemberCertificate(NamedTuple):
     info: CertificateInfo
 
 
-def checked_ports(member: MemberState) -> list[Port]:
-    """Return the member's ports that serve a certificate from a file. With `--endpoints`, the peer port is unknown."""
-    ports: tuple[Port, ...] = ("client",) if member.peer_port is None else ("client", "peer")
-    return [port for port in ports if member.tls(port) in MODES_WITH_CERT_FILES]
-
-
 def serves_certificates(facts: ClusterFacts, subject: str) -> bool:
     """Only members that serve a certificate from a file."""
     return bool(checked_ports(facts.state.member(subject)))
@@ -49,12 +43,6 @@ def file_content(member: MemberState, path: str) -> Maybe[bytes]:
     if path not in member.host.texts:
         return Unknown(f"{path} is absent or could not be read")
     return member.host.texts[path].encode()
-
-
-def certificate_path(member: MemberState, port: Port) -> str:
-    """Return the path of the certificate that a port serves."""
-    paths = present_layout(member)
-    return paths.certificate if port == "client" else paths.peer_certificate
 
 
 def certificate_on_disk(member: MemberState, port: Port) -> Maybe[MemberCertificate]:

@@ -9,6 +9,7 @@ from nornir_etcd.model.cluster import quorum
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.model.state import is_blind, list_disagreement
+from nornir_etcd.plan.certificates.expired_ca import RUN_CERTS, has_former_ca
 from nornir_etcd.plan.members.data_directory import rejoin_remedy
 from nornir_etcd.report.figures import DAY, duration, plural
 from nornir_etcd.unknown import Unknown
@@ -58,11 +59,12 @@ def _check_health(check: Check, member: MemberState) -> Finding:
     if endpoint.blind is not None and endpoint.refusal is not None and endpoint.refusal.cause != "tls":
         return check.unknown(endpoint.refusal.fault.reason, endpoint.refusal.fault.remedy)
     if endpoint.blind is not None and is_blind(endpoint):
-        certs = "if the member refuses the controller's certificate, run `nornir-etcd certs renew`"
-        fault = f"the controller cannot connect to it: {endpoint.blind.reason}"
-        return check.unknown(fault, f"correct that; {certs}")
+        remedy = "correct that; if its CA file was replaced since etcd started, restart etcd"
+        if has_former_ca(member):
+            remedy = f"it still runs with its former CA: {RUN_CERTS}, which restarts it"
+        return check.unknown(f"the controller cannot connect to it: {endpoint.blind.reason}", remedy)
     if isinstance(endpoint.read_seconds, Unknown):
-        remedy = "look at its container and at the quorum of the cluster"
+        remedy = "look at its log and at the quorum of the cluster"
         if member.status is not None and member.status.leader and not member.status.is_learner:
             remedy = f"it runs and knows a leader, so it may be slow: {DIAGNOSE}"
         fault = f"does not answer a linearizable read: {endpoint.read_seconds.reason}"

@@ -107,7 +107,7 @@ def _evaluate_port(check: Check, member: MemberState, name: Port) -> Finding:
         return check.critical(f"the {name} port does not answer: {is_open.reason}", remedy)
     if is_open:
         return check.ok(f"the {name} port answers")
-    remedy = "look at the container and its log"
+    remedy = "see whether etcd runs there, and read its log"
     return check.critical(f"{member.address} port {port} refuses connections: nothing listens there", remedy)
 
 

@@ -16,6 +16,7 @@ from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.deployment.runtimes.systemd import NO_APISERVER
 from nornir_etcd.etcd.wal import HEAD_BYTES, member_and_cluster_id
 from nornir_etcd.model import apiserver
+from nornir_etcd.model.kubespray import host_of
 from nornir_etcd.model.observation import ApiServerState, DataDirectory, FileState, HostObservation, Listener, Process
 from nornir_etcd.model.paths import PURGED_INFIX, REMOVED_INFIX, REPLACED_INFIX, RESTORED_INFIX, Layout
 from nornir_etcd.observe.scripts import listeners, processes, targets
@@ -40,6 +41,7 @@ _YEAR_10000 = 253402300800
 _ABSENT = r"(?m) '(/[^']*)': (?:No such file or directory|Not a directory)$"
 
 _FOLDER = r"(?m)^([^|\n]*)\|([0-7]{1,6})\|([^|\n]*)$"
+_PLAIN_PATH = r"(?a)(?:/(?!\.\.?(?:/|$))[\w.+@=,-]+)+"
 _SOURCE = r" src ([0-9a-fA-F.:]+)"
 _ADDRESS = r" inet6? ([0-9a-fA-F.:]+)"
 
@@ -89,6 +91,8 @@ class Survey(NamedTuple):
             token=self.token,
             observed=" ".join(paths.observed),
             texts=" ".join(paths.texts),
+            keys=" ".join(_judged_keys(paths)) if self.host_details else "",
+            follows_links="yes" if paths.foreign else "",
             limit=MAX_FILE_BYTES + 1,
             wrappers=" ".join(WRAPPERS),
             unit=paths.unit,
@@ -152,6 +156,7 @@ class Survey(NamedTuple):
             clock=(clock_bounds(output["clock"].stdout) or (0.0,))[0],
             files=files,
             texts=texts,
+            public_keys={key: output[f"key:{key}"].stdout for key in _judged_keys(paths) if f"key:{key}" in output},
             containers=containers,
             images=output.read("images", runtime.parse_images, "images of the runtime"),
             data=_data_directory(output, files.get(paths.data), paths),
@@ -183,6 +188,13 @@ class Survey(NamedTuple):
         if holders := processes.holders_at(self.address, sockets):
             return Unknown(f"the process on its ports (pid {min(holders)}) does not have {self.paths.database} open")
         return None
+
+
+def _judged_keys(paths: Layout) -> list[str]:
+    """Return the keys that are compared with their certificates. Kubespray's for other hosts are too many for that."""
+    pairs = paths.pairs.items() if paths.foreign else ()
+    clients = [key for path, key in pairs if "[" not in path and not host_of(path, paths.certificate)]
+    return list(dict.fromkeys((*paths.keys, *clients)))
 
 
 def _user_id(answer: CommandOutput) -> str:
@@ -223,6 +235,7 @@ def _file_states(output: HostOutput, paths: Layout) -> dict[str, FileState]:
     absent = set(re.findall(_ABSENT, output["stat"].stderr))
     sums = {path: digest for digest, path in _pairs(output, "sums", "  ")}
     links = dict(_pairs(output, "links", "|"))
+    behind = {path: real for path, real in _pairs(output, "behind", "|") if re.fullmatch(_PLAIN_PATH, real)}
     folder_owners = _private_folder_owners(output)
     states: dict[str, FileState] = {}
     for path in paths.observed:
@@ -234,7 +247,8 @@ def _file_states(output: HostOutput, paths: Layout) -> dict[str, FileState]:
         elif path in absent:
             state = FileState(kind="absent")
         if state is not None:
-            states[path] = state._replace(closed=_harmless_mode_bits(state, folder_owners.get(path, set()), output))
+            closed = _harmless_mode_bits(state, folder_owners.get(path, set()), output)
+            states[path] = state._replace(closed=closed, behind=behind.get(path, ""))
     return states
 
 

@@ -5,7 +5,7 @@
 # `find_member` prints the member's process, with the functions of identity.sh.
 : "${token?}" "${observed?}" "${texts?}" "${limit?}" "${data?}" "${guard?}" "${wal_head?}" "${fifths?}" "${peers?}"
 : "${address?}" "${unit?}" "${user?}" "${removed?}" "${replaced?}" "${processes?}" "${all_sockets?}"
-: "${is_unlisted?}"
+: "${is_unlisted?}" "${keys?}" "${follows_links?}"
 
 exec 3>&1
 # part NAME COMMAND...: prints a command's stdout, then its exit code and stderr.
@@ -36,6 +36,27 @@ links() {
     for path in $observed; do [ ! -L "$path" ] || set -- "$@" "$path"; done
     [ $# -eq 0 ] || targets -- "$@" | while IFS= read -r target; do printf '%s|%s\n' "$1" "$target"; shift; done
 }
+# Prints the file behind each observed link, unless a link on the way is not root's: its owner could point it anywhere.
+behind() {
+    for path in $observed; do
+        at=$path
+        hops=0
+        while [ -L "$at" ] && [ "$hops" -lt 8 ] && [ "$(stat -c %u "$at")" = 0 ]; do
+            to=$(readlink "$at")
+            case $to in /*) at=$to ;; *) at=${at%/*}/$to ;; esac
+            hops=$((hops + 1))
+        done
+        [ "$hops" = 0 ] || [ -L "$at" ] || printf '%s|%s\n' "$path" "$(readlink -f "$at")"
+    done
+}
+# public_key PATH: prints the public half of a private key. cfssl gives Ed25519 keys a label that openssl does not know.
+public_key() {
+    openssl pkey -passin pass: -pubout <"$1" || sed 's/ Ed25519 PRIVATE/ PRIVATE/' "$1" | openssl pkey -passin pass: -pubout
+} 2>/dev/null
+public_keys() {
+    command -v openssl >/dev/null || return 0
+    for path in $keys; do [ ! -f "$path" ] || [ ! -r "$path" ] || part "key:$path" public_key "$path"; done
+}
 # Prints each observed path with its links resolved, and the mode and owner of all its parent folders.
 above() {
     for path in $observed; do [ ! -e "$path" ] || set -- "$@" "$path"; done
@@ -55,12 +76,14 @@ folders_above() {
     done
     [ $# -eq 0 ] || stat -c '%n|%a|%u' "$@"
 }
+# Prints the start of the WAL. With --wal-dir, it is in the folder of the WAL file that the member has open.
 wal() {
-    for path in "$guard"/wal/*.wal; do
-        [ -f "$path" ] || return 0
-        od -An -v -tx1 -N "$wal_head" "$path"
-        return
-    done
+    set -- "$guard"/wal/*.wal
+    if [ ! -f "$1" ] && [ -f "$guard/snap/db" ] && pid=$(find_member 2>/dev/null); then
+        folder=$(list_links "/proc/$pid/fd/" 2>/dev/null | sed -n 's/.* -> \(\/.*\)\/[0-9a-f-]*\.wal$/\1/p' | head -n 1)
+        [ -z "$folder" ] || set -- "/proc/$pid/root$folder"/*.wal
+    fi
+    [ ! -f "$1" ] || od -An -v -tx1 -N "$wal_head" "$1"
 }
 # Prints the start of the WAL of each data directory that was set aside, one on each line. This includes the replaced
 # data that an interrupted restore has not renamed yet.
@@ -118,6 +141,8 @@ survey() {
     part above above
     part sums sums
     part links links
+    [ -z "$follows_links" ] || part behind behind
+    public_keys
     for path in $texts; do [ ! -f "$path" ] || part "text:$path" head -c "$limit" "$path"; done
     [ ! -f "$unit" ] || { part "text:$unit" service "$unit"; part beside beside; part packages packages "$unit" "$(program "$unit")"; }
     begun

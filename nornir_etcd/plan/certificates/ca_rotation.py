@@ -20,7 +20,7 @@ continued. Before a step that would lock a client out, the rotation pauses: see 
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.exceptions import argument
@@ -39,6 +39,7 @@ from nornir_etcd.plan.quorum import HEALTHY_FIRST, runtime_refusal
 from nornir_etcd.plan.step import Plan, Step
 
 if TYPE_CHECKING:
+    from nornir_etcd.model.member_state import MemberState
     from nornir_etcd.pki.store_content import StoreContent
     from nornir_etcd.plan.desired import DesiredState
 
@@ -101,6 +102,12 @@ def rotation_refusals(desired: DesiredState, state: ClusterState, store: StoreCo
         # Only the runtime shows which CAs a member has loaded, so no phase could be completed without it.
         if member.host.error is None and (refusal := runtime_refusal(member)):
             yield refusal
+    yield from drift_refusals(desired, state.members)
+
+
+def drift_refusals(desired: DesiredState, members: Iterable[MemberState]) -> Iterator[Refusal]:
+    """Yield a refusal for each member whose restart with new CAs would also change something else."""
+    for member in members:
         expected = desired.definitions[member.name]
         text = member.definition
         if text is not None and not starts_alike(without_ca_fingerprint(text), without_ca_fingerprint(expected)):

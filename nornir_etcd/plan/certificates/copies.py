@@ -1,4 +1,4 @@
-"""Finds the certificates of a cluster that another tool built, and decides which of them must be renewed.
+"""Finds the certificates of a cluster that another tool built.
 
 A certificate may be on several hosts: kubespray copies the certificates of all etcd hosts to each of them, and its
 playbooks restart etcd if the copies differ (roles/etcd/tasks/check_certs.yml). So all copies are replaced together.
@@ -8,168 +8,33 @@ A new host's certificates are modelled on those of an existing member, its sibli
 
 from __future__ import annotations
 
-import hashlib
 import posixpath
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from datetime import datetime
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
-from nornir_etcd.exceptions import PkiError
+from cryptography.hazmat.primitives.serialization import Encoding
+
 from nornir_etcd.model.kubespray import leftover_certificates
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.own_urls import addresses_in, listed_url_flags, lost_addresses, own_url_flags
-from nornir_etcd.model.paths import key_beside
-from nornir_etcd.model.sibling import replace_in_file_name, replace_words, sibling_addresses, sibling_names
+from nornir_etcd.model.own_urls import lost_addresses
+from nornir_etcd.model.sibling import replace_in_file_name, sibling_addresses, sibling_names
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.pki.authority import BACKDATE
-from nornir_etcd.pki.certificate import CertificateInfo, describe, trust_anchors
-from nornir_etcd.pki.leaf import LeafRequest, expiry, split_alternative_names
-from nornir_etcd.pki.reissue import issued_at, valid_days
-from nornir_etcd.pki.renewal import FORCED_REASON, append_lifetime_warning, renewal_reason_by_date
-from nornir_etcd.plan.desired import AS_DUE, Renewal
+from nornir_etcd.pki.certificate import describe
+from nornir_etcd.pki.expired_ca import cas_in, is_same_ca
+from nornir_etcd.plan.certificates.ca_files import is_new, with_expected_cas
+from nornir_etcd.plan.certificates.existing_certificate import CertificateCopy, ExistingCertificate
+from nornir_etcd.plan.certificates.judgement import (
+    ca_path,
+    signing_ca,
+)
 
 if TYPE_CHECKING:
-    from nornir_etcd.pki.store_content import Pair, StoreContent
+    from nornir_etcd.pki.store_content import StoreContent
 
 KUBESPRAY_FILE_PATTERN = r"(?:admin|member|node)-(.+)"
 """The pattern of kubespray's certificate file names, without extension (roles/etcd/templates/make-ssl-etcd.sh.j2)."""
-
-
-class CertificateCopy(NamedTuple):
-    """A certificate's file on a host."""
-
-    member: MemberState
-    path: str
-    pem: bytes  # empty if the file is missing
-
-    @classmethod
-    def of(cls, member: MemberState, path: str) -> CertificateCopy:
-        """Return the copy at a path on a member's host, with empty content if the file is missing."""
-        return cls(member, path, member.host.texts.get(path, "").encode())
-
-    @property
-    def info(self) -> CertificateInfo | None:
-        """The parsed certificate; None if the file is missing or unreadable, which a finding reports."""
-        try:
-            return describe(self.pem)
-        except PkiError:
-            return None
-
-    @property
-    def key(self) -> str:
-        """The path of the certificate's private key."""
-        return self.member.paths.pairs.get(self.path) or key_beside(self.path)
-
-    @property
-    def is_served(self) -> bool:
-        """Whether etcd serves this certificate on its client or peer port."""
-        return self.path in {self.member.paths.certificate, self.member.paths.peer_certificate}
-
-
-class ExistingCertificate(NamedTuple):
-    """A certificate that etcd's CA has signed, with all its copies.
-
-    Attributes:
-        name: the name of its files in the controller's folder after a renewal.
-        copies: one copy for each host that has or needs the certificate.
-        template: the copy that a new certificate is modelled on: the newest copy or, for a new host, its sibling's.
-        ca: the signing CA, as PEM.
-        pair: the renewed certificate and key on the controller; None if there are none.
-        replacements: the new value for names and addresses in the template. For a new host, it maps the sibling's to
-            the host's own. For a host that has moved, it maps the previous address to the current one.
-    """
-
-    name: str
-    copies: tuple[CertificateCopy, ...]
-    template: CertificateCopy
-    ca: bytes
-    pair: Pair | None = None
-    replacements: Mapping[str, str] = {}
-
-    @property
-    def hosts(self) -> list[str]:
-        """The hosts that have or need a copy."""
-        return [copy.member.name for copy in self.copies]
-
-    @property
-    def owner(self) -> str:
-        """The host whose step renews the certificate: the host in its name, or else the first host with a copy."""
-        return next((host for host in self.hosts if self.name.endswith(host)), self.hosts[0])
-
-    @property
-    def owner_copy(self) -> CertificateCopy:
-        """The copy on the host whose step renews the certificate."""
-        return self.copies[self.hosts.index(self.owner)]
-
-    def replace_name(self, name: str) -> str:
-        """Return the name or address that a new certificate gets in place of the template's `name`."""
-        return replace_words(name, self.replacements)
-
-    @property
-    def request(self) -> LeafRequest:
-        """The request for a new certificate: its lifetime, and the names that it needs besides the template's."""
-        copy = self.owner_copy
-        info = describe(self.template.pem)
-        member = copy.member
-        settings = copy.member.settings
-        days = valid_days(info, describe(self.ca), by_kubeadm=settings.etcd_preset == "kubeadm")
-        if "etcd_cert_days" in member.set_variables:
-            days = settings.etcd_cert_days
-        sans = settings.etcd_extra_sans if copy.is_served else ()
-        if copy.is_served and self.replacements:
-            sans = (
-                member.address,
-                *addresses_in(own_url_flags(member) or listed_url_flags(member)),
-                *member.sources,
-                *sans,
-            )
-        return LeafRequest(info.subject, "member", *split_alternative_names(sans), days=days)
-
-    def stale_reason(self, copy: CertificateCopy) -> str:
-        """Return why the controller's renewed certificate must replace a copy; empty if the copy can stay.
-
-        The newest certificate wins, so a later renewal by another tool is kept.
-        """
-        if self.pair is None or self.pair.certificate is None or self.pair.key is None:
-            return ""
-        if copy.info is None:
-            return f"{copy.path} is absent"
-        renewed = describe(self.pair.certificate)
-        key = copy.member.host.files.get(copy.key)
-        if renewed.fingerprint == copy.info.fingerprint:
-            is_its_key = key is None or key.sha256 in {"", hashlib.sha256(self.pair.key).hexdigest()}
-            return "" if is_its_key else f"{copy.key} is not the key of its certificate"
-        # Other tools may not backdate their certificates.
-        is_newer = self._issued_at(renewed) + BACKDATE >= self._issued_at(copy.info)
-        is_newer = is_newer and bool(trust_anchors(self.pair.certificate, self.ca))
-        return f"{copy.path} is older than the renewed one" if is_newer else ""
-
-    def renewal_reason(self, now: datetime, renewal: Renewal = AS_DUE) -> str:
-        """Return why the certificate must be renewed; empty if it can stay."""
-        staying = [copy for copy in self.copies if not self.stale_reason(copy)]
-        if absent := [copy.member.name for copy in staying if copy.info is None]:
-            return f"missing on {', '.join(absent)}"
-        infos = [copy.info for copy in staying if copy.info is not None]
-        if len(staying) < len(self.copies) and self.pair is not None and self.pair.certificate is not None:
-            infos.append(describe(self.pair.certificate))
-        first_to_expire = min(infos, key=lambda info: info.not_after)
-        ca = describe(self.ca)
-        request = self.request
-        if lacking := [
-            name for name in (*request.dns_names, *request.ip_addresses) if not first_to_expire.is_valid_for(name)
-        ]:
-            return f"lacks the name{'s' if len(lacking) > 1 else ''} {', '.join(lacking)}"
-        until = expiry(ca.not_after, request, now=now)
-        days = renewal.days(self.copies[0].member.settings)
-        if reason := renewal_reason_by_date(first_to_expire, until, now=now, renew_days=days):
-            return append_lifetime_warning(reason, ca, request, now=now)
-        return FORCED_REASON if renewal.force else ""
-
-    def _issued_at(self, info: CertificateInfo) -> datetime:
-        by_kubeadm = self.copies[0].member.settings.etcd_preset == "kubeadm"
-        return issued_at(info, describe(self.ca), by_kubeadm=by_kubeadm)
 
 
 def existing_certificates(state: ClusterState, store: StoreContent) -> list[ExistingCertificate]:
@@ -181,20 +46,53 @@ def existing_certificates(state: ClusterState, store: StoreContent) -> list[Exis
         state: state of the cluster and its hosts.
         store: the CAs and certificates in the controller's folder.
     """
+    state = with_expected_cas(state, store)
     copies: defaultdict[str, list[CertificateCopy]] = defaultdict(list)
     unused = leftover_certificates(state)
     for member in state.members:
-        for path in member.paths.pairs:
+        # If several paths are links to one file, it is renewed once. The paths of etcd's own certificates come last.
+        for path in {member.host.real_path(path): path for path in member.paths.pairs}.values():
             copy = CertificateCopy.of(member, path)
-            if path not in unused and copy.info is not None and _signing_ca(copy):
+            if path not in unused and _is_renewed_here(copy, store):
                 copies[_name_in_store(path, member, state)].append(copy)
     new = list(_add_new_hosts(state, store, copies))
     return [_certificate_from_copies(name, its_copies, store) for name, its_copies in copies.items()] + new
 
 
+def client_certificates(member: MemberState, state: ClusterState) -> list[str]:
+    """Return the paths of the clients' certificates on a host that are renewed with those of etcd."""
+    if not member.paths.foreign:
+        return []
+    unused = leftover_certificates(state)
+    copies = [CertificateCopy.of(member, path) for path in member.paths.pairs if path not in unused]
+    copies = [copy for copy in copies if not copy.is_served and _is_signed_leaf(copy)]
+    return [copy.path for copy in copies if not _other_host(copy, state)]
+
+
+def _is_signed_leaf(copy: CertificateCopy) -> bool:
+    return copy.info is not None and bool(_signing_ca(copy)) and not _is_own_ca(copy)
+
+
+def _is_own_ca(copy: CertificateCopy) -> bool:
+    """Whether the member trusts the certificate itself. A new key would then lock everybody out."""
+    return any(leaf in cas_in([trusted_on_host(copy.member)]) for leaf in cas_in([copy.pem])[:1])
+
+
+def _is_renewed_here(copy: CertificateCopy, store: StoreContent) -> bool:
+    """Whether a file is one of etcd's own certificates, however damaged, or a client's that etcd's CA has signed."""
+    member = copy.member
+    if _is_own_ca(copy) or _is_signed_leaf(copy):
+        return _is_signed_leaf(copy)
+    is_read = copy.path in member.host.texts or copy.path in member.host.files
+    return copy.is_served and is_read and not is_new(member) and bool(_expected_ca(copy, store))
+
+
 def _certificate_from_copies(name: str, copies: Sequence[CertificateCopy], store: StoreContent) -> ExistingCertificate:
-    newest = max((copy for copy in copies if copy.info), key=lambda copy: describe(copy.pem).not_before)
-    certificate = ExistingCertificate(name, tuple(copies), newest, _signing_ca(newest), store.leaves.get(name))
+    signed = [copy for copy in copies if _signing_ca(copy)] or [copy for copy in copies if copy.info]
+    newest = max(signed, key=lambda copy: describe(copy.pem).not_before, default=copies[0])
+    ca = _signing_ca(newest) or _expected_ca(newest, store)
+    pair = store.leaves.get(name)
+    certificate = ExistingCertificate(name, tuple(copies), newest, ca, store.trusted_with_issuers, pair)
     return certificate._replace(replacements=lost_addresses(certificate.owner_copy.member))
 
 
@@ -213,9 +111,9 @@ def _add_new_hosts(
             elif template is not None:
                 replacements = dict.fromkeys(sibling_addresses(template.member, state.members), member.address)
                 replacements |= sibling_names(template.member, member)
-                yield ExistingCertificate(
-                    name, (copy,), template, _signing_ca(template), store.leaves.get(name), replacements
-                )
+                ca = _signing_ca(template) or _expected_ca(template, store)
+                pair = store.leaves.get(name)
+                yield ExistingCertificate(name, (copy,), template, ca, store.trusted_with_issuers, pair, replacements)
 
 
 def _templates_by_path(member: MemberState, state: ClusterState) -> dict[str, CertificateCopy | None]:
@@ -228,18 +126,12 @@ def _templates_by_path(member: MemberState, state: ClusterState) -> dict[str, Ce
                 models.setdefault(path, None)
             target = replace_in_file_name(path, sibling_names(sibling, member))
             is_expected = target in member.paths.pairs or target != path
-            if is_expected and models.get(target) is None and _signing_ca(copy):
+            if is_expected and models.get(target) is None and (_signing_ca(copy) or (copy.is_served and copy.info)):
                 models[target] = copy
     if member.host.apiserver is None:
         models.pop(member.paths.apiserver_certificate, None)
     unused = leftover_certificates(state)
     return {path: model for path, model in models.items() if path not in unused}
-
-
-def is_new(member: MemberState) -> bool:
-    """Whether a host has not been a member yet: it lacks a server or peer certificate, and has no definition."""
-    served = (member.paths.certificate, member.paths.peer_certificate)
-    return any(map(member.host.lacks, served)) and member.lacks_definition
 
 
 def has_kubespray_names(member: MemberState) -> bool:
@@ -250,9 +142,12 @@ def has_kubespray_names(member: MemberState) -> bool:
 
 def host_not_in_inventory(certificate: ExistingCertificate, state: ClusterState) -> str:
     """Return the host that a certificate of kubespray is for, if it is not in the inventory; otherwise empty."""
-    first = certificate.copies[0]
-    host = re.fullmatch(KUBESPRAY_FILE_PATTERN, _stem(first.path))
-    return host[1] if host and host[1] not in _host_names(state) and has_kubespray_names(first.member) else ""
+    return _other_host(certificate.copies[0], state)
+
+
+def _other_host(copy: CertificateCopy, state: ClusterState) -> str:
+    host = re.fullmatch(KUBESPRAY_FILE_PATTERN, _stem(copy.path))
+    return host[1] if host and host[1] not in _host_names(state) and has_kubespray_names(copy.member) else ""
 
 
 def _name_in_store(path: str, member: MemberState, state: ClusterState) -> str:
@@ -279,10 +174,24 @@ def _stem(path: str) -> str:
 
 def _signing_ca(copy: CertificateCopy) -> bytes:
     """Return the CA that signed a copy, as PEM; empty if no CA that the host's etcd trusts has signed it."""
-    paths = copy.member.paths
-    texts = copy.member.host.texts
-    bundle = "".join(texts.get(path, "") for path in (paths.trusted_ca, paths.peer_trusted_ca))
-    try:
-        return next(iter(trust_anchors(copy.pem, bundle.encode())), b"")
-    except PkiError:
-        return b""
+    return signing_ca(copy.pem, trusted_on_host(copy.member))
+
+
+def trusted_on_host(member: MemberState) -> bytes:
+    """Return all CAs that a member trusts, for clients and for peers."""
+    paths = (member.paths.trusted_ca, member.paths.peer_trusted_ca)
+    return "\n".join(member.host.texts.get(path, "") for path in paths).encode()
+
+
+def _expected_ca(copy: CertificateCopy, store: StoreContent) -> bytes:
+    """Return the CA for one of etcd's own certificates that no CA of its host verifies; empty if none is known.
+
+    That is its issuer if the controller knows it, which is so if a separate CA signs the server certificates. Otherwise
+    it is a CA that the port trusts.
+    """
+    known = b"".join(store.known)
+    if copy.ports == ["client"] and (issuer := signing_ca(copy.pem, known)):
+        return issuer
+    trusted = cas_in([copy.member.host.texts.get(ca_path(copy.member, copy.ports[-1]), "").encode()])
+    in_store = [ca for ca in trusted if any(is_same_ca(ca, other) for other in cas_in([known]))]
+    return b"".join(ca.public_bytes(Encoding.PEM) for ca in (in_store or trusted)[:1])

@@ -2,25 +2,29 @@
 
 from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator, Sequence
+from datetime import datetime
 from typing import NamedTuple
 
-from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.pki.certificate import describe, fingerprints
+from nornir_etcd.pki.certificate import describe
+from nornir_etcd.pki.expired_ca import cas_in
 from nornir_etcd.pki.renewal import renewal_reason_by_date
 from nornir_etcd.pki.store_content import CA_KEYS, StoreContent
+from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.certificates.ca_files import expected_ca_files, is_new
 from nornir_etcd.plan.certificates.copies import (
-    ExistingCertificate,
     existing_certificates,
     has_kubespray_names,
     host_not_in_inventory,
-    is_new,
+    trusted_on_host,
 )
-from nornir_etcd.plan.desired import DesiredState, Renewal
-from nornir_etcd.plan.step import Step, Waves
+from nornir_etcd.plan.certificates.existing_certificate import ExistingCertificate
+from nornir_etcd.plan.certificates.judgement import signing_ca
+from nornir_etcd.plan.desired import Attended, DesiredState, Renewal
+from nornir_etcd.plan.step import Consent, Step, Waves
 
 KUBEADM_REMEDY = "run `kubeadm certs renew all` on each host"
 OTHER_TOOL_REMEDY = "renew them with the tool that has issued them"
@@ -35,6 +39,7 @@ class CertificatePlan(NamedTuple):
     refusals: tuple[Refusal, ...] = ()
     clients: tuple[Step, ...] = ()  # steps that copy the API servers' files to the hosts
     notes: tuple[str, ...] = ()
+    consents: tuple[Consent, ...] = ()
 
     def copy_waves(self, state: ClusterState) -> Waves:
         """Return the waves that copy the files. Serving members get a wave each, so an error affects only one."""
@@ -60,18 +65,23 @@ def plan_existing(
         )
     certificates = existing_certificates(state, store)
     notes = []
+    consents = []
     due: dict[str, str] = {}  # the reason for renewal, by certificate name
-    for certificate in certificates:
-        reason = certificate.renewal_reason(desired.now, desired.get(Renewal, default=Renewal()))
-        if not reason or desired.scope.isdisjoint(certificate.hosts):
+    for name, reason in renewal_reasons(certificates, desired.now, desired.get(Renewal, default=Renewal())).items():
+        certificate = next(certificate for certificate in certificates if certificate.name == name)
+        consent = _other_issuer_consent(certificate, certificates, store)
+        if desired.scope.isdisjoint(certificate.hosts):
             continue
         if host := host_not_in_inventory(certificate, state):
             fault = f"{certificate.copies[0].path} on {', '.join(certificate.hosts)}: {reason}"
             notes.append(f"{fault}; it is for {host}, which is not in the inventory: {KUBESPRAY_REMEDY}")
+        elif consent and desired.find(Attended) is None:
+            notes.append(f"{certificate.owner}: {certificate.owner_copy.path} {reason}: run `nornir-etcd certs`")
         else:
-            due[certificate.name] = reason
+            due[name] = reason
+            consents += [consent._replace(subject=state.name)] if consent else []
     renewed = [certificate for certificate in certificates if certificate.name in due]
-    if renewed and (refusal := _signing_refusal(renewed, state, store)):
+    if refusal := _signing_refusal(renewed, state, store) or _link_refusal(renewed, state, store):
         # A change that needs no certificates is still possible.
         if required or any(is_new(certificate.copies[0].member) for certificate in renewed):
             return CertificatePlan(refusals=(refusal,), notes=tuple(notes))
@@ -93,9 +103,57 @@ def plan_existing(
         for member in state.on(scope)
         if (lines := _differences(member, state, store, certificates, due))
     ]
-    return CertificatePlan(
-        tuple(issue), tuple(place), tuple(_partial_selection_refusals(renewed, scope)), notes=tuple(notes)
+    refusals = tuple(_partial_selection_refusals(renewed, scope))
+    return CertificatePlan(tuple(issue), tuple(place), refusals, notes=tuple(notes), consents=tuple(consents[:1]))
+
+
+def renewal_reasons(certificates: Sequence[ExistingCertificate], now: datetime, renewal: Renewal) -> dict[str, str]:
+    """Return why certificates must be renewed, by name. Those that share a key file are renewed together."""
+    reasons = {leaf.name: reason for leaf in certificates if (reason := leaf.renewal_reason(now, renewal))}
+    new_keys = {leaf.key_file for leaf in certificates if leaf.name in reasons}
+    sharing = [leaf.name for leaf in certificates if leaf.key_file in new_keys]
+    return {name: reasons.get(name, "its key is also that of a certificate that is renewed") for name in sharing}
+
+
+def _other_issuer_consent(
+    certificate: ExistingCertificate, certificates: Sequence[ExistingCertificate], store: StoreContent
+) -> Consent | None:
+    """Return the question to ask before a server certificate gets another issuer, which its clients may not trust.
+
+    There is none if other members show that clients trust etcd's own CA.
+    """
+    copy = certificate.owner_copy
+    if copy.info is None or copy.ports != ["client"] or copy.info.issuer == describe(certificate.ca).subject:
+        return None
+    served = (other for leaf in certificates for other in leaf.copies if "client" in other.ports)
+    if any(signing_ca(other.pem, certificate.ca) for other in served):
+        return None
+    issuer = copy.info.issuer
+    text = f"{copy.path} was signed by '{issuer}', and will be signed by etcd's CA, which all clients must then trust"
+    remedy = f"if clients trust only '{issuer}', append its certificate to {store.directory / 'ca.pem'} instead"
+    return Consent("certificates", "", text, remedy=remedy)
+
+
+def _link_refusal(due: Sequence[ExistingCertificate], state: ClusterState, store: StoreContent) -> Refusal | None:
+    """Return a refusal if a file to replace is a link that is not root's. Its owner could make it lead to any file."""
+    paths = [(copy.member, path) for leaf in due for copy in leaf.copies for path in (copy.path, copy.key)]
+    paths += [(member, path) for member in state.members for path in expected_ca_files(member, state, store)]
+    links = [(member, path) for member, path in paths if is_unsafe_link(member, path)]
+    if not links:
+        return None
+    host = links[0][0].name
+    files = " ".join(dict.fromkeys(path for member, path in links if member.name == host))
+    problem = f"links that root does not own are not followed: {files}"
+    remedy = (
+        f"if they lead to the right files, on {host}, run `chown -h root {files}`, and the same on links behind them"
     )
+    return Refusal("file.link", host, problem, remedy=remedy)
+
+
+def is_unsafe_link(member: MemberState, path: str) -> bool:
+    """Whether a path is a link, and the file behind it must not be written."""
+    file = member.host.files.get(path)
+    return file is not None and file.kind == "link" and not file.behind
 
 
 def kubespray_inventory_notes(state: ClusterState) -> Iterator[str]:
@@ -103,20 +161,6 @@ def kubespray_inventory_notes(state: ClusterState) -> Iterator[str]:
     if has_kubespray_names(state.members[0]):
         members = ", ".join(f"{member.name} (etcd_member_name: {member.etcd_name})" for member in state.members)
         yield f"{state.name}: kubespray's inventory needs these hosts in the group etcd: {members}"
-
-
-def missing_cas(member: MemberState, state: ClusterState) -> dict[str, str]:
-    """Return the CA files that a new host lacks, with the content that the other members have."""
-    if not is_new(member):
-        return {}
-    texts: dict[str, str] = {}
-    for sibling in state.members:
-        theirs = sibling.paths
-        paths = member.paths
-        for path, other in ((paths.trusted_ca, theirs.trusted_ca), (paths.peer_trusted_ca, theirs.peer_trusted_ca)):
-            if member.host.lacks(path) and (text := sibling.host.texts.get(other)):
-                texts.setdefault(path, text)
-    return texts
 
 
 def missing_ca_keys(member: MemberState, state: ClusterState, store: StoreContent) -> tuple[str, ...]:
@@ -127,19 +171,12 @@ def missing_ca_keys(member: MemberState, state: ClusterState, store: StoreConten
     if store.ca.certificate is None or store.ca.key is None or not (is_new(member) or has_kubespray_names(member)):
         return ()
     keys = []
+    first = cas_in([store.ca.certificate])[:1]
     for ca, key in member.paths.ca_keys.items():
         texts = [host.host.texts[ca] for host in state.members if host.host.has(key) and ca in host.host.texts]
-        if member.host.lacks(key) and fingerprints(store.ca.certificate) in map(_fingerprints, texts):
+        if member.host.lacks(key) and any(cas_in([text.encode()])[:1] == first for text in texts):
             keys.append(key)
     return tuple(dict.fromkeys(keys))
-
-
-def _fingerprints(text: str) -> frozenset[str]:
-    """Return the fingerprints of the certificates in a file; none if it cannot be read, which a finding reports."""
-    try:
-        return fingerprints(text.encode())
-    except PkiError:
-        return frozenset()
 
 
 def _differences(
@@ -150,7 +187,8 @@ def _differences(
     due: Container[str],
 ) -> list[str]:
     """Return a description of each certificate or key file that must be copied to a host."""
-    lines = [f"{path} is absent" for path in (*missing_cas(member, state), *missing_ca_keys(member, state, store))]
+    lines = [file.reason for file in expected_ca_files(member, state, store).values()]
+    lines += [f"{path} is absent" for path in missing_ca_keys(member, state, store)]
     copies = [(leaf, copy) for leaf in certificates for copy in leaf.copies if copy.member.name == member.name]
     if renewed := [copy.path for leaf, copy in copies if leaf.name in due]:
         lines.append(f"renewed: {', '.join(renewed)}")
@@ -163,6 +201,8 @@ def _client_renewal_reason(desired: DesiredState, state: ClusterState, store: St
         return None  # The controller uses a copy of another client's certificate.
     if store.client.certificate is None or store.client.key is None:
         return "missing"
+    if not signing_ca(store.client.certificate, store.ca.certificate):
+        return "another CA has signed it"
     info = describe(store.client.certificate)
     until = describe(store.ca.certificate).not_after
     renewal = desired.get(Renewal, default=Renewal())
@@ -172,22 +212,28 @@ def _client_renewal_reason(desired: DesiredState, state: ClusterState, store: St
 
 def _signing_refusal(due: Sequence[ExistingCertificate], state: ClusterState, store: StoreContent) -> Refusal | None:
     """Return why certificates that are due cannot be issued here, and what to do; None if they can."""
-    ca = store.ca
-    first = due[0]
-    name = describe(due[0].ca).subject
+    signers = {leaf.name: leaf.signer(store) for leaf in due}
+    unsigned = [leaf for leaf in due if not signers[leaf.name] or store.authorities[signers[leaf.name]].key is None]
+    if not unsigned:
+        return None
+    first = unsigned[0]
+    name = describe(first.ca).subject
     remedy = KUBESPRAY_REMEDY if has_kubespray_names(state.members[0]) else OTHER_TOOL_REMEDY
     if state.members[0].settings.etcd_preset == "kubeadm":
         remedy = KUBEADM_REMEDY
-    more = f" and {len(due) - 1} more" if due[1:] else ""
+    more = f" and {len(unsigned) - 1} more" if unsigned[1:] else ""
     files = f"cannot issue {first.copies[0].path} (on {', '.join(first.hosts)}){more}"
-    if ca.certificate is None or ca.key is None:
-        problem = f"{files}: the key of the CA '{name}' is not at {store.directory / CA_KEYS[0]}"
+    if signers[first.name] or store.ca.certificate is None:
+        key = store.folder_of(signers[first.name] or CLUSTER) / CA_KEYS[0]
+        problem = f"{files}: the key of the CA '{name}' is not at {key}"
         return Refusal("ca.no_key", state.name, problem, remedy=f"copy it there, or {remedy}")
-    if any(not fingerprints(certificate.ca) <= fingerprints(ca.certificate) for certificate in due):
-        other = describe(ca.certificate).subject
-        problem = f"{files}: the issuer is '{name}', but {store.directory} has another CA, '{other}'"
-        return Refusal("ca.other", state.name, problem, remedy=remedy)
-    return None
+    other = describe(store.ca.certificate).subject
+    problem = f"{files}: the issuer is '{name}', but {store.directory} has another CA, '{other}'"
+    # The controller verifies the members with the CA in its main folder.
+    is_further = bool(signing_ca(store.client.certificate or b"", trusted_on_host(first.owner_copy.member)))
+    folder = store.folder_of("other" if is_further else CLUSTER)
+    remedy = f"put that CA and its key into {folder} as ca.pem and {CA_KEYS[0]} (mode 0600), or {remedy}"
+    return Refusal("ca.other", state.name, problem, remedy=remedy)
 
 
 def _partial_selection_refusals(

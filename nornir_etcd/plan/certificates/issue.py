@@ -12,7 +12,8 @@ from nornir_etcd.model.paths import CA
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki import keys
-from nornir_etcd.pki.certificate import covers, describe, fingerprints, load_certificate, trust_anchors
+from nornir_etcd.pki.certificate import covers, describe, load_certificate, trust_anchors
+from nornir_etcd.pki.expired_ca import cas_in, newest_version
 from nornir_etcd.pki.leaf import LeafRequest, client_request, member_request
 from nornir_etcd.pki.renewal import append_lifetime_warning, renewal_reason
 from nornir_etcd.pki.store_content import Pair, StoreContent
@@ -295,14 +296,11 @@ def _knows_cas(store: StoreContent, text: str, *, whole: bool) -> bool:
     """Whether the controller knows the CAs in a host's file, even if they are no longer trusted.
 
     With `whole`, it must know all of them, because a rotation from another controller adds one. Otherwise one is
-    enough.
+    enough. It also knows a CA that it has signed again since.
     """
-    try:
-        present = fingerprints(text.encode())
-    except PkiError:
-        return False
-    in_store = frozenset[str]().union(*map(fingerprints, store.known))
-    return present <= in_store if whole else bool(present & in_store)
+    in_store = cas_in(store.known)
+    known = [ca in in_store or newest_version(ca, in_store) != ca for ca in cas_in([text.encode()])]
+    return bool(known) and all(known) if whole else any(known)
 
 
 def _is_overwritten(member: MemberState, store: StoreContent, text: str) -> bool:

@@ -11,7 +11,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.certificates.copies import is_new
+from nornir_etcd.plan.certificates.ca_files import is_new
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.step import Step
 

@@ -33,6 +33,9 @@ class StopStart(Protocol):
     def start(self, member: MemberState) -> str:
         """Return the script that starts the member without waiting for it. A running member is not affected."""
 
+    def restart(self, member: MemberState) -> str:
+        """Return the script that ends a running member, which its host then starts again. It does not wait."""
+
 
 def tools_of(release: Version) -> tuple[str, ...]:
     """Return the binaries that can restore a snapshot or defragment a data directory, in order of preference.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from typing import TYPE_CHECKING
 
 from nornir_etcd.deployment.runtimes import runtime
@@ -60,3 +61,8 @@ class ServiceStopStart(StopStart):
         forget_failures = shell_call("systemctl", "reset-failed", unit)
         start = shell_call("systemctl", "--no-block", "start", unit)
         return f"systemctl daemon-reload\n{forget_failures} 2>/dev/null\n{start}"
+
+    def restart(self, member: MemberState) -> str:
+        """Return the script that restarts only etcd's unit."""
+        restart = shell_call("systemctl", "--no-block", "--job-mode=ignore-dependencies", "restart")
+        return f"systemctl daemon-reload\n{restart} {shlex.quote(member.deploy_mode.unit)}"

@@ -62,3 +62,8 @@ class PodStopStart(StopStart):
         paths = member.paths
         aside = f"{paths.staging}/etcd.yaml.next"
         return load_scripts("plan/stop_start/put_back.sh", manifest=paths.definition, out=paths.taken_out, next=aside)
+
+    def restart(self, member: MemberState) -> str:
+        """Return the script that ends the container. Its Pod stays, so the kubelet restarts it by itself."""
+        container = member.host.container
+        return member.deploy_mode.runtime.kill(container.id, "SIGTERM") if container else ""

@@ -3,10 +3,13 @@
 from nornir_etcd.checks.certificates import authorities, served
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.preflight import Preflight
+from nornir_etcd.engine.situation import Situation
 from nornir_etcd.model.unfinished import ROLLOUTS, SHORT_STOPS
+from nornir_etcd.observe.ca_copies import observe_ca_copies
 from nornir_etcd.plan import guards
+from nornir_etcd.plan.certificates.expired_ca import CaCopies, expired_cas
 from nornir_etcd.plan.data.backup import with_backup_first
-from nornir_etcd.plan.desired import Renewal
+from nornir_etcd.plan.desired import Attended, Renewal
 from nornir_etcd.plan.instructions.deployment import certificate_instructions
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.renewal import plan_renewal
@@ -19,18 +22,27 @@ def certs_renew_command(renewal: Renewal) -> Command:
     if renewal.force:
         same_options += " --force"
     return Command(
-        inputs=(renewal,),
+        implies={"accept_downtime": True},  # Its only restarts have a confirmation of their own.
+        inputs=(renewal, Attended()),
         deep="never",
-        reads=(read_backups_if_unmanaged,),
+        reads=(read_backups_if_unmanaged, read_copies_of_expired_cas),
         plans=Planner(
-            independent_of=SHORT_STOPS | ROLLOUTS,  # It restarts nothing, and other work may need its certificates.
+            independent_of=SHORT_STOPS | ROLLOUTS,  # Other work may need its certificates.
             refuses=(guards.other_files, *guards.UNCLEAR_CLUSTER),
             decides=plan_renewal,
             completes=(with_backup_first,),
             for_some_hosts="certs renew --hosts {}" + same_options,
+            rounds=6,  # An expired CA is signed again and installed; then members and API servers restart.
         ),
         preflight=Preflight(access=None),  # If etcd denies access, new certificates may be the remedy.
         locks=Locks(respects_hold=False),
         checks=(served.check, authorities.check),
         instead=certificate_instructions,
     )
+
+
+def read_copies_of_expired_cas(situation: Situation) -> Situation:
+    """Add `CaCopies` to the inputs if a CA has expired."""
+    if expired := expired_cas(situation.state, situation.content, situation.desired.now):
+        return situation.with_inputs(CaCopies(observe_ca_copies(situation.nr, situation.cluster, expired)))
+    return situation

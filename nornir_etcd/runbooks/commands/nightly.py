@@ -51,7 +51,7 @@ def nightly_command(without: Sequence[str] | None, maintenance: Maintenance) -> 
         parts,
         backup=backup_command(BackupOptions()),
         maintain=maintain_command(maintenance)._replace(checks=()),
-        renew=certs_renew_command(Renewal())._replace(name="nightly", checks=()),
+        renew=certs_renew_command(Renewal())._replace(name="nightly", inputs=(Renewal(),), checks=()),
     )
     return Command(
         implies={"max_failures": sys.maxsize},
