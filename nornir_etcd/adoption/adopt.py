@@ -8,9 +8,10 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
+from nornir_etcd.adoption.authorities import fetch_ca_keys
 from nornir_etcd.adoption.members import ClusterMember, adoption_notes, check_name, inventory_of
 from nornir_etcd.adoption.origin import Origin
-from nornir_etcd.adoption.reading import Credentials, extend_credentials, fetch_ca_key, read_refusal
+from nornir_etcd.adoption.reading import Credentials, extend_credentials, read_refusal
 from nornir_etcd.adoption.search import AnsibleHost, read_ansible_hosts, search
 from nornir_etcd.adoption.session import HOST_TIMEOUT_SECONDS, Sessions, SshLogin, Trust, connection_of
 from nornir_etcd.ansible.connection import Connection
@@ -91,7 +92,8 @@ def adopt(  # noqa: PLR0913 - one keyword for each option
             # Without mutual TLS no certificate is renewed, so the CA's key only serves to get a client certificate.
             ca_key = ca_key and not any(member.tls_variables for member in members.values())
             if not credentials.is_anonymous and (ca_key or credentials.client is None):
-                credentials = fetch_ca_key(credentials, sessions, members)
+                credentials, unusable = fetch_ca_keys(credentials, sessions, members)
+                doubts += unusable
             doubts += _refusal_notes(sessions, members, credentials, stage)
         name = _cluster_name(directory, origin, members)
         inventory = inventory_of(name, members, origin)
@@ -100,7 +102,7 @@ def adopt(  # noqa: PLR0913 - one keyword for each option
         create_workspace(
             workspace, inventory_files(inventory) | {"known_hosts": sessions.known_hosts.read_text(encoding="utf-8")}
         )
-        credentials = credentials if ca_key else credentials._replace(ca_key=b"")
+        credentials = credentials if ca_key else credentials.without_ca_keys()
         credentials.write(workspace / "certs" / name, _issued_certificates(members) if origin.preset == "cfssl" else {})
         _publish(workspace, directory)
     differences = adoption_notes(name, members, origin, inventory, ca_key=bool(credentials.ca_key))

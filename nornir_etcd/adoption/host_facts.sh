@@ -59,7 +59,7 @@ list() {
         for path in "$folder"/*; do
             case $path in
                 *[!A-Za-z0-9._+@=,/-]*) ;;
-                *.key | *-key.pem) [ ! -f "$path" ] || row key "$path" </dev/null ;;
+                *.key | *[-._]key.pem) [ ! -f "$path" ] || row key "$path" </dev/null ;;
                 *.crt | *.pem) [ ! -f "$path" ] || row certificate "$path" <"$path" ;;
             esac
         done

@@ -14,7 +14,7 @@ from nornir_etcd.adoption.host_facts import HostFacts
 from nornir_etcd.adoption.members import ClusterMember
 from nornir_etcd.adoption.origin import PLACES
 from nornir_etcd.adoption.session import Sessions
-from nornir_etcd.adoption.tls import server_ca
+from nornir_etcd.adoption.tls import ca_on_host, server_ca
 from nornir_etcd.adoption.variables import apiserver_files, own_client_address
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.transport import MODES_WITH_CERT_FILES, port_tls_mode
@@ -28,8 +28,9 @@ from nornir_etcd.model.paths import key_beside
 from nornir_etcd.observe.disks import read_members_on_disk
 from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import keys, pem
-from nornir_etcd.pki.authority import load_authority
-from nornir_etcd.pki.leaf import Leaf, client_request, issue
+from nornir_etcd.pki.leaf import Leaf
+from nornir_etcd.pki.store_content import Pair
+from nornir_etcd.plan.certificates.judgement import signing_ca
 from nornir_etcd.signers import private_files
 from nornir_etcd.ssh.tunnel import open_tunnel
 
@@ -51,6 +52,7 @@ class Credentials(NamedTuple):
         source: the host and the path from which the CA's key was copied, or else the client certificate.
         ca_key: the CA's key; empty if it is not copied.
         is_anonymous: whether etcd requires no client certificate. Then `ca` is empty if etcd is not verified.
+        others: the CAs that sign only the `server` or the `peer` certificates, with their keys if a host has them.
     """
 
     ca: bytes
@@ -58,6 +60,11 @@ class Credentials(NamedTuple):
     source: str = ""
     ca_key: bytes = b""
     is_anonymous: bool = False
+    others: Mapping[str, Pair] = {}
+
+    def without_ca_keys(self) -> Credentials:
+        """Return the credentials without the private key of any CA."""
+        return self._replace(ca_key=b"", others={name: Pair(pair.certificate) for name, pair in self.others.items()})
 
     def write(self, folder: Path, members: Mapping[str, bytes]) -> None:
         """Write the credentials into the cluster's folder on the controller, readable only by this user.
@@ -82,7 +89,11 @@ class Credentials(NamedTuple):
         if self.ca_key:
             files["ca-key.pem"] = self.ca_key
         files |= {f"members/{name}.pem": certificate for name, certificate in members.items()}
-        with private_files.lock_for_writing(folder, folder / "members"):
+        for name, pair in self.others.items():
+            files[f"authorities/{name}/ca.pem"] = pair.certificate or b""
+            files |= {f"authorities/{name}/ca-key.pem": pair.key} if pair.key else {}
+        others = [folder / "authorities" / part for name in self.others for part in ("", name)]
+        with private_files.lock_for_writing(folder, folder / "members", *others):
             private_files.write_private_files(*((folder / name, content) for name, content in files.items()))
 
 
@@ -102,9 +113,11 @@ def read_host(sessions: Sessions, name: str) -> HostFacts:
         if problem := next((process.problem for process in host.processes if process.problem), ""):
             raise CommandFailed(problem, host=name, remedy="etcd would not start again: correct the file")
         return host
-    flags = ("cert-file", "trusted-ca-file", "peer-cert-file", "peer-trusted-ca-file")
+    flags = ("cert-file", "key-file", "trusted-ca-file", "peer-cert-file", "peer-key-file", "peer-trusted-ca-file")
     paths = [*(host.flags.get(flag, "") for flag in flags), *apiserver_files(host).values()]
     folders = dict.fromkeys(posixpath.dirname(path) for path in paths if path)
+    if trusted := host.flags.get("trusted-ca-file"):  # OpenShift keeps the CA with its key in a folder below.
+        folders[f"{posixpath.dirname(trusted)}/ca"] = None
     rows = sessions.run(name, hosts.host_script("list", *folders), "list the certificates")
     return host._replace(certificates=rows.get("certificate", {}), keys=frozenset(rows.get("key", {})))
 
@@ -136,6 +149,9 @@ def read_credentials(sessions: Sessions, name: str, host: HostFacts) -> Credenti
     if path not in host.certificates:
         raise PkiError("etcd's --trusted-ca-file has no certificate", host=name, found=path or "the flag is not set")
     ca = certificates.only_certificates(host.certificates[path])
+    served = host.certificates.get(host.flags.get("cert-file", ""), b"")
+    if not signing_ca(served, ca):  # etcd need not trust the CA of its own certificate, but the controller must.
+        ca += ca_on_host(served, host)
     client = _client_certificate(host)
     if client is None:
         return Credentials(ca)
@@ -167,12 +183,13 @@ def _client_certificate(host: HostFacts) -> tuple[str, str] | None:
     trusted = host.flags["trusted-ca-file"]
     files = apiserver_files(host)
     now = datetime.now(tz=timezone.utc)
-    key_paths = {host.flags["cert-file"]: host.flags.get("key-file", "")}
+    like = (host.flags["cert-file"], host.flags.get("key-file", ""))
+    key_paths = dict([like, (host.flags.get("peer-cert-file", ""), host.flags.get("peer-key-file", ""))])
     if "etcd-certfile" in files:
         key_paths[files["etcd-certfile"]] = files["etcd-keyfile"]
     accepted = []
     for path, content in host.certificates.items():
-        key = key_paths.get(path, key_beside(path))
+        key = key_paths.get(path, key_beside(path, like))
         if key not in host.keys:
             continue
         try:
@@ -184,41 +201,14 @@ def _client_certificate(host: HostFacts) -> tuple[str, str] | None:
             # Prefer a certificate with a name that etcd requires, then one that is only for clients, then one in the
             # CA's folder (admin-*, healthcheck-client).
             is_elsewhere = posixpath.dirname(path) != posixpath.dirname(trusted)
-            lacks_name = not any(map(info.is_valid_for, _allowed_names(host)))
+            lacks_name = not any(map(info.is_valid_for, allowed_names(host)))
             accepted.append((lacks_name, "serverAuth" in info.usages, is_elsewhere, path, key))
     return min(accepted)[3:] if accepted else None
 
 
-def _allowed_names(host: HostFacts) -> list[str]:
+def allowed_names(host: HostFacts) -> list[str]:
     """Return the names in --client-cert-allowed-hostname. If there are any, a client certificate needs one of them."""
     return [name for name in host.flags.get("client-cert-allowed-hostname", "").split(",") if name]
-
-
-def fetch_ca_key(credentials: Credentials, sessions: Sessions, members: Mapping[str, ClusterMember]) -> Credentials:
-    """Fetch the CA's key and issue a new client certificate. If no host has the key, return `credentials`.
-
-    Args:
-        credentials: the credentials that were read from one host.
-        sessions: the SSH sessions, with an open one to each reachable host.
-        members: the members by name.
-
-    Raises:
-        RemoteError: a key cannot be read.
-    """
-    now = datetime.now(tz=timezone.utc)
-    required = [name for member in members.values() for name in _allowed_names(member.host)[:1]]
-    for name, member in members.items():
-        path = key_beside(member.host.flags.get("trusted-ca-file", ""))
-        if path not in member.host.keys:
-            continue
-        key = read_private_key(sessions, member.session, path)
-        try:
-            request = client_request("nornir-etcd").with_names(required)
-            client = issue(load_authority(credentials.ca, key, now=now), request, now=now)
-        except PkiError:  # The key belongs to another CA, or has a passphrase.
-            continue
-        return Credentials(credentials.ca, client, f"{name}:{path}", key)
-    return credentials
 
 
 def read_stored_members(sessions: Sessions, name: str, host: HostFacts) -> tuple[MemberInfo, ...]:

@@ -195,8 +195,7 @@ def _read_member_list(
         source = f"the members are those in the database of {name}"
         if refusal_cause(error):
             return infos, [f"{source}, since etcd refuses to list them: {error.found}"]
-        note = f"{source}, since etcd does not answer: {error}"
-        return infos, [f"{note}; if its certificates have expired, run `nornir-etcd certs renew`"]
+        return infos, [f"{source}, since etcd does not answer: {error.thing}; `nornir-etcd verify` shows why"]
 
 
 def _diagnose_unreachable(host: ReadHost) -> str:

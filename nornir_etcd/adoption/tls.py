@@ -6,7 +6,7 @@ from nornir_etcd.adoption.host_facts import HostFacts
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.transport import Tls, is_plain, port_tls_mode
 from nornir_etcd.exceptions import PkiError
-from nornir_etcd.pki.certificate import split_certificates, trust_anchors
+from nornir_etcd.pki.certificate import describe, split_certificates, trust_anchors
 
 
 def tls_variables(host: HostFacts) -> dict[str, Tls]:
@@ -36,8 +36,14 @@ def server_ca(name: str, host: HostFacts) -> bytes:
     if path not in host.certificates:
         raise PkiError("etcd's --cert-file has no certificate", host=name, found=path)
     chain = host.certificates[path]
+    return ca_on_host(chain, host) or split_certificates(chain)[-1]
+
+
+def ca_on_host(chain: bytes, host: HostFacts) -> bytes:
+    """Return a CA among a host's certificates that has signed a certificate; empty if there is none."""
     for content in host.certificates.values():
         with suppress(PkiError):  # Not every .pem file contains a certificate.
-            if anchors := trust_anchors(chain, content):
+            anchors = trust_anchors(chain, content)
+            if anchors and describe(anchors[-1]).fingerprint != describe(chain).fingerprint:
                 return anchors[-1]
-    return split_certificates(chain)[-1]
+    return b""

@@ -3,6 +3,7 @@
 import posixpath
 import re
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import Any
 
 from nornir_etcd.adoption.host_facts import APISERVER, HostFacts
@@ -10,12 +11,13 @@ from nornir_etcd.adoption.origin import ROLE, Origin, version_and_image
 from nornir_etcd.adoption.tls import tls_variables
 from nornir_etcd.etcd.transport import port_tls_mode, scheme_of
 from nornir_etcd.etcd.urls import CLIENT_PORT
-from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.exceptions import InventoryError, PkiError
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.in_place import FLAGS
 from nornir_etcd.model.kubespray import host_of
-from nornir_etcd.model.paths import key_beside
+from nornir_etcd.model.paths import is_of_kubernetes, key_beside
+from nornir_etcd.pki.certificate import describe
 from nornir_etcd.settings.layers import HostVariables
 from nornir_etcd.settings.load import check_hosts
 from nornir_etcd.settings.problems import short_repr
@@ -72,7 +74,7 @@ def _pki_variables(host: HostFacts, origin: Origin) -> dict[str, Any]:
     if origin.preset == "cfssl":  # The paths of all certificates that this program issues follow from this folder.
         return {"ca_dir": posixpath.dirname(folder)}
     files: dict[str, Any] = {
-        "ca_dir": posixpath.dirname(folder) if folder.endswith("/etcd") else folder,
+        "ca_dir": posixpath.dirname(folder) if re.fullmatch(r"(/[^/]+){2,}/etcd", folder) else folder,
         "etcd_pki_dir": folder,
         "etcd_server_certificate": flags.get("cert-file", ""),
         "etcd_server_key": flags.get("key-file", ""),
@@ -97,10 +99,19 @@ def _pki_variables(host: HostFacts, origin: Origin) -> dict[str, Any]:
 def _client_certificates(host: HostFacts, used: set[str]) -> list[str]:
     """Return the paths for `etcd_client_certificates`. Kubespray's are omitted, because each run finds them itself."""
     authorities = {host.flags.get("trusted-ca-file"), host.flags.get("peer-trusted-ca-file")}
-    paths = [path for path in sorted(host.certificates.keys() - authorities) if key_beside(path) in host.keys]
+    like = (host.flags.get("cert-file", ""), host.flags.get("key-file", ""))
+    paths = [path for path in sorted(host.certificates.keys() - authorities) if key_beside(path, like) in host.keys]
+    # If etcd shares a folder and a CA with Kubernetes, the certificates of Kubernetes are not renewed with etcd's.
+    paths = [path for path in paths if not is_of_kubernetes(path) and not _is_ca(host.certificates[path])]
     paths = [path for path in paths if not host_of(path, host.flags.get("cert-file", ""))]
     unused = [path for path in paths if path not in used]
     return paths if any("/member-" in path for path in unused) else unused
+
+
+def _is_ca(pem: bytes) -> bool:
+    with suppress(PkiError):
+        return describe(pem).is_ca
+    return False
 
 
 def apiserver_files(host: HostFacts) -> dict[str, str]:

@@ -114,6 +114,12 @@ class Layout(NamedTuple):
         return key_beside(certificate, like=(self.certificate, self.key))
 
     @property
+    def certificates_in_data(self) -> frozenset[str]:
+        """The names of the data directory's entries that hold etcd's certificates, as some tools arrange it."""
+        inside = [path for path in (*self._etcd_certificates, *self.keys) if path.startswith(f"{self.data}/")]
+        return frozenset(path.removeprefix(f"{self.data}/").partition("/")[0] for path in inside)
+
+    @property
     def former_cas(self) -> tuple[str, ...]:
         """The paths that keep etcd's CA files once they were replaced under a running etcd."""
         return tuple(dict.fromkeys(map(former_ca, (self.trusted_ca, self.peer_trusted_ca))))
@@ -269,6 +275,11 @@ def key_beside(certificate: str, like: tuple[str, str] = ("", "")) -> str:
     if other_extension == extension and like[1].startswith(other_stem):
         return stem + like[1].removeprefix(other_stem)
     return f"{stem}.key" if extension == ".crt" else f"{stem}-key{extension}"
+
+
+def is_of_kubernetes(path: str) -> bool:
+    """Return whether a file's path shows that it serves Kubernetes, and not etcd."""
+    return "kube" in path and "etcd" not in path
 
 
 def former_ca(path: str) -> str:

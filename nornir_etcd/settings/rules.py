@@ -58,12 +58,12 @@ Problems = Iterator[tuple[tuple[str, ...], str]]
 def violations(settings: Settings) -> Problems:
     """Yield a problem for each combination of settings that would make etcd or a deployment fail."""
     yield from _version_and_time_problems(settings)
-    yield from _folder_problems(settings)
     yield from _exposed_key_problems(settings)
     if settings.etcd_metrics_address == "member" and not parse_ip(settings.etcd_address):
         text = f"expected all or an IP address, found 'member'; etcd cannot listen at the name {settings.etcd_address}"
         yield ("etcd_metrics_address", "etcd_address"), text
     if settings.etcd_preset == "cfssl":
+        yield from _folder_problems(settings)
         yield from _deploy_path_problems(settings)
         yield from _apiserver_path_problems(settings)
 
@@ -177,7 +177,7 @@ def _exposed_key_problems(settings: Settings) -> Problems:
     """
     keys = {getattr(settings, name) for name in _KEY_VARIABLES}
     for name in _READ_FILE_VARIABLES:
-        if (path := getattr(settings, name)) in keys or path.endswith((".key", "-key.pem")):
+        if (path := getattr(settings, name)) in keys or path.endswith((".key", "-key.pem", ".key.pem", "_key.pem")):
             yield (name, *_KEY_VARIABLES), f"expected a file without a private key, because it is read, found {path!r}"
 
 

@@ -242,9 +242,8 @@ def clear_script(
         lines.append(shell_call("keep_files", f"{paths.etcd}{REMOVED_INFIX}{stamp}", *clearance.kept))
     if clearance.purge:  # Also delete what an interrupted purge has left.
         lines.append(shell_call("remove_purged", f"{paths.guard}{PURGED_INFIX}"))
-    return "\n".join(
-        (*lines, shell_call("clear_data", paths.data, f"{PURGED_INFIX if deletes else REMOVED_INFIX}{stamp}"))
-    )
+    suffix = f"{PURGED_INFIX if deletes else REMOVED_INFIX}{stamp}"
+    return "\n".join((*lines, shell_call("clear_data", paths.data, suffix, *sorted(paths.certificates_in_data))))
 
 
 def _script_functions(*, dry_run: bool, purge: bool = False) -> str:

@@ -48,11 +48,12 @@ set_aside() {
     printf '%s\n' "- $1"
     [ -n "$purge" ] || printf '%s\n' "+ $aside"
 }
+# clear_data DATA SUFFIX [ENTRY...]: sets the data aside. With entries that must stay, only its folder member.
 clear_data() {
     [ -d "$1" ] || return 0
     what=$1
     # A link or a mount point was set up on purpose, and a new member needs it.
-    if [ -L "$1" ] || is_mounted "$1"; then what=$1/member; fi
+    if [ -L "$1" ] || is_mounted "$1" || [ $# -gt 2 ]; then what=$1/member; fi
     gone=
     [ -z "$dry" ] || ! is_folder "$1/member" || gone=member
     if [ -z "$(ls -A "$1/member/" 2>/dev/null)" ]; then remove_empty "$1/member"

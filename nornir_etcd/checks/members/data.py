@@ -5,6 +5,7 @@ from nornir_etcd.checks.kinds import BOTH, ENDPOINT, Check, Checks, Finding, Mem
 from nornir_etcd.etcd.answers import HashKv
 from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
 from nornir_etcd.model.state import answers_as_listed
+from nornir_etcd.plan.deployment.origin import log_elsewhere
 from nornir_etcd.plan.hashes import (
     Disagreement,
     agreeing_majority,
@@ -34,6 +35,9 @@ check = Checks()
 def _check_data(check: Check, member: MemberState) -> Finding:
     """Does the member have its own data?
 
+    Severity: critical; advice if etcd keeps its WAL in another folder (`--wal-dir`), which commands that stop and start
+    members refuse.
+
     Cause: The member was never deployed, its disk is not mounted, its data was lost or is from another cluster, or
     `etcd_data_dir` is wrong.
 
@@ -51,6 +55,9 @@ def _check_data(check: Check, member: MemberState) -> Finding:
     cluster_id, members = bootstrap_ids(check.state.cluster)
     if check.state.member_list is None and (data.cluster_id, data.node_id) != (cluster_id, members[member.name]):
         return check.unknown("it has etcd data, but no quorum answers to confirm that it is this member's")
+    if wal := log_elsewhere(member):
+        needed = "deploy, upgrade, members apply, restore and recover refuse a member with --wal-dir"
+        return check.advice(wal.reason, f"{needed}: {wal.remedy}")
     return check.ok("the data directory is this member's")
 
 

@@ -183,8 +183,11 @@ def _file_rows(adopted: Adopted) -> Iterator[list[str | Text]]:
     if credentials.ca_key:
         copied = f"its private key, copied from {host}: protect it (or pass --no-ca-key)"
         yield [f"{certs}/ca-key.pem", Text(copied, "yellow")]
+    for name, pair in credentials.others.items():
+        content = f"the CA of the {name} certificates"
+        yield [f"{certs}/authorities/{name}/", Text(f"{content}, and its key", "yellow") if pair.key else content]
     # If the source is the CA's key, that key has signed a new client certificate.
-    is_new = credentials.source.endswith((".key", "-key.pem"))
+    is_new = credentials.source.endswith((".key", "key.pem"))
     yield [f"{certs}/client.pem", "a new client certificate" if is_new else f"the client certificate of {host}"]
     yield [f"{certs}/client-key.pem", "its private key"]
 

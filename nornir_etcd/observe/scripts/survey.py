@@ -320,7 +320,7 @@ def _data_directory(output: HostOutput, state: FileState | None, paths: Layout) 
         return DataDirectory("absent")
     if output["data"].code or "wal" not in output:
         return Unknown(f"{paths.data} could not be listed")
-    names = output["data"].stdout.splitlines()
+    names = [name for name in output["data"].stdout.splitlines() if name not in paths.certificates_in_data]
     content = tuple(
         name for name in names if name and not re.fullmatch(rf"{_IGNORED_ENTRIES}|{_RESTORE_ENTRIES}", name)
     )

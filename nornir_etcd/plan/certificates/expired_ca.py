@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.model.apiserver import ApiServer
 from nornir_etcd.model.observation import ApiServerState
-from nornir_etcd.model.paths import former_ca
+from nornir_etcd.model.paths import former_ca, is_of_kubernetes
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.start import LastStart
 from nornir_etcd.pki.certificate import subject_of
@@ -133,7 +133,7 @@ def _obstacle(ca: x509.Certificate, desired: DesiredState, state: ClusterState, 
     for host, paths in () if state.cluster.managed else copies.paths.items():
         if isinstance(paths, Unknown):
             return f"it is not known who else uses it: {paths.reason}"
-        if shared := next((path for path in paths if "kube" in path and "etcd" not in path), ""):
+        if shared := next(filter(is_of_kubernetes, paths), ""):
             return f"it is not etcd's alone: Kubernetes has it in {shared} on {host}"
     if pair.key is None or not is_same_ca(cas_in([pair.certificate or b""])[0], ca):
         return f"its key is not at {store.folder_of(name) / CA_KEYS[0]}"

@@ -255,13 +255,14 @@ def data_elsewhere(member: MemberState) -> Fault | None:
 
 
 def log_elsewhere(member: MemberState) -> Fault | None:
-    """Return a fault if a member's WAL is outside its data directory; otherwise None."""
-    if not (directory := member.flag("wal-dir") or member.written_flag("wal-dir")):
-        return None
+    """Return a fault if a member's WAL is not beside its database, where all work on its data expects it."""
+    directory = member.flag("wal-dir") or member.written_flag("wal-dir")
     expected = f"{member.paths.guard}/wal"
+    if not directory or posixpath.normpath(directory) == expected:
+        return None
     remedy = f"stop etcd, move the WAL to {expected}, and remove --wal-dir or the WAL's own volume"
     in_turn = "one member at a time, each healthy before the next"
-    return Fault(f"etcd keeps its WAL in {directory}, outside its data directory", f"{remedy}, {in_turn}")
+    return Fault(f"etcd keeps its WAL in {directory} (--wal-dir), not in {expected}", f"{remedy}, {in_turn}")
 
 
 def unclaimed_data_refusals(state: ClusterState, hosts: Collection[str]) -> list[Refusal]:

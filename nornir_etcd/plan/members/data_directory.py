@@ -133,7 +133,8 @@ def data_refusals(member: MemberState, state: ClusterState) -> Iterator[Refusal]
     directory = member.settings.etcd_data_dir
     if unmounted := unmounted_data(member):
         yield unmounted.refusal("data.unmounted", member.name)
-    elif elsewhere := data_elsewhere(member) or log_elsewhere(member):
+    # While etcd runs, its WAL is read wherever it is.
+    elif elsewhere := data_elsewhere(member) or (None if member.has_data else log_elsewhere(member)):
         yield elsewhere.refusal("data.elsewhere", member.name)
     elif isinstance(data, Unknown):
         yield Refusal(
