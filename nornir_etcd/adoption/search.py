@@ -195,7 +195,7 @@ def _read_member_list(
         source = f"the members are those in the database of {name}"
         if refusal_cause(error):
             return infos, [f"{source}, since etcd refuses to list them: {error.found}"]
-        return infos, [f"{source}, since etcd does not answer: {error.thing}; `nornir-etcd verify` shows why"]
+        return infos, [f"{source}, since etcd does not answer; `nornir-etcd verify` shows why"]
 
 
 def _diagnose_unreachable(host: ReadHost) -> str:

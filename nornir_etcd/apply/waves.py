@@ -38,6 +38,7 @@ from nornir_etcd.apply.gate import (
     pass_gate,
 )
 from nornir_etcd.apply.steps import ApplyContext, run_controller_step, run_host_steps, step_report
+from nornir_etcd.apply.trial_start.first import first_start_refusal
 from nornir_etcd.apply.turns import Turn, changes_member, run_to_end, turn_boundaries, turn_host
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
@@ -172,7 +173,9 @@ def _run_wave(
     trials: Trials = {}
     if needs_new_observation(wave, observation):
         observation, trials = observe_and_try_starts(context, wave, observation)
-    if refusal := pass_gate(context, wave, observation, trials, applied):
+    state = cluster_state(context.cluster, observation)
+    refusal = pass_gate(context, wave, observation, trials, applied)
+    if refusal := refusal or first_start_refusal(context.nr, wave, state, context.desired.definitions):
         _record_not_started(context, wave, applied, StepStatus.FAILED, refusal)
         return observation
     if applied.failed:  # The leadership could not be transferred, so the leader is not stopped.

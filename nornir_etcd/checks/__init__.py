@@ -21,7 +21,7 @@ from nornir_etcd.checks.certificates import authorities, exposure, flaws, served
 from nornir_etcd.checks.data import backups, database, encryption
 from nornir_etcd.checks.deployment import apiserver, benchmark, drift, process, start, versions
 from nornir_etcd.checks.hosts import boot, clock_and_space
-from nornir_etcd.checks.members import consensus, data, membership, reachability
+from nornir_etcd.checks.members import consensus, data, membership, reachability, stuck
 from nornir_etcd.checks.slowness import codes as slowness
 
 if TYPE_CHECKING:
@@ -34,6 +34,7 @@ SUBJECTS = (
     clock_and_space.check,
     boot.check,
     process.check,
+    stuck.check,
     drift.check,
     start.check,
     benchmark.check,

@@ -52,13 +52,14 @@ POSSIBLE_CAUSES: dict[str, tuple[str, ...]] = {
     "container.restarts": ("container.down",),
     "member.unstarted": ("member.data", "container.down", "host.unreachable"),
     # Between two restarts, nothing listens on the ports, although the container may exist.
-    "client.unreachable": ("container.down", "host.unreachable", *STOP_CAUSES),
-    "peer.unreachable": ("container.down", "host.unreachable", *STOP_CAUSES),
+    "client.unreachable": ("container.down", "host.unreachable", "member.stuck", *STOP_CAUSES),
+    "peer.unreachable": ("container.down", "host.unreachable", "member.stuck", *STOP_CAUSES),
     "peer.mesh": (
         "peer.unreachable",
         "container.down",
         "host.unreachable",
         "member.missing",
+        "member.stuck",
         "cert.files",
         "ca.expiring",
         "peer.mesh",
@@ -100,6 +101,7 @@ POSSIBLE_CAUSES: dict[str, tuple[str, ...]] = {
     "cluster.quorum": (
         "host.unreachable",
         "container.down",
+        "member.stuck",
         "client.unreachable",
         "member.unhealthy",
         "tls.peer_scheme",
@@ -252,7 +254,7 @@ def _can_explain(cause: Finding, finding: Finding) -> bool:
     """Return whether `cause` is severe enough, certain enough and has the right evidence to explain `finding`."""
     if CONTROLLER_FOLDER in finding.evidence and finding.severity is Severity.UNKNOWN:
         return False  # The controller lacks a file, which no fault of a host explains.
-    is_same_member = cause.subject == finding.subject and cause.code != "member.missing"
+    is_same_member = cause.subject == finding.subject and cause.code not in {"member.missing", "cert.files"}
     if finding.code == "peer.mesh" and finding.severity is Severity.CRITICAL and is_same_member:
         return False  # This finding is about the member's peers, not about the member.
     if "days_left" in cause.evidence and not _follows_from_expiry(cause, finding):

@@ -21,6 +21,7 @@ from nornir_etcd.observe.encryption import observe_encryption
 from nornir_etcd.observe.exposure import observe_exposures
 from nornir_etcd.observe.logs import observe_milestones
 from nornir_etcd.observe.peers import observe_unlisted
+from nornir_etcd.observe.stuck import observe_processes, silent_processes
 from nornir_etcd.plan.corruption import needs_snapshots
 from nornir_etcd.plan.data.exchange import in_present_modes
 from nornir_etcd.signers.store import store_of
@@ -110,6 +111,8 @@ def _observe_for_command(
         observation = replace(observation, unlisted=observe_unlisted(nr, cluster, observation))
     if (deep or reads_unlisted) and any(host.has_crashed for host in observation.hosts.values()):
         observation = replace(observation, crash_logs=observe_crash_logs(nr, cluster, observation))
+    if only_reads and silent_processes(observation):
+        observation = replace(observation, processes=observe_processes(nr, cluster_state(cluster, observation)))
     if deep and only_reads and observation.witnesses:
         observation = replace(observation, milestones=observe_milestones(nr, cluster, observation))
     if exposes:

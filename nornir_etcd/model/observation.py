@@ -14,6 +14,7 @@ from nornir_etcd.etcd.answers import Alarm, HashKv, MemberInfo, MemberList, Memb
 from nornir_etcd.exceptions import RemoteError
 from nornir_etcd.model.denial import Denial
 from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.stuck import ProcessView
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 
 if TYPE_CHECKING:
@@ -213,6 +214,7 @@ class HostDetails(NamedTuple):
     peers: Mapping[str, Maybe[Literal["open", "refused", "silent"]]] = {}  # the result of connecting, by address
     pullable: Maybe[bool] = NOT_READ  # whether the registry has the image; asked if the host must pull it
     spare_files: Maybe[tuple[SpareFile, ...]] = NOT_READ
+    closed: tuple[str, ...] = ()  # the folders above etcd's own that its user cannot enter; only read if etcd is down
 
 
 @dataclass(frozen=True)
@@ -315,6 +317,8 @@ class ClusterObservation:
     unlisted: dict[int, EndpointObservation] = field(default_factory=dict)
     # The log of an etcd that has data but does not run, by host name; only read to find damaged data.
     crash_logs: dict[str, Maybe[tuple[str, ...]]] = field(default_factory=dict, repr=False)
+    # What a host shows about an etcd that runs and does not answer, by host name; only read by a command that checks.
+    processes: dict[str, Maybe[ProcessView]] = field(default_factory=dict, repr=False)
     # The entries about lost peers and alarms in each member's log, by host name; only read to date a problem.
     milestones: dict[str, tuple[LogEntry, ...]] = field(default_factory=dict, repr=False)
     # Whether a member's v2 API store is free of custom data, by host name; only checked for an upgrade to 3.6.

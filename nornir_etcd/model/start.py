@@ -60,3 +60,7 @@ class LastStart(NamedTuple):
         first = self.stamps.get(path)
         second = self.stamps.get(other)
         return path == other or (first is not None and second is not None and first.inode == second.inode != "")
+
+
+NEVER_STARTED = LastStart(0, 0.0, Invocation(("etcd",)), {}, ScriptRows({}))
+"""Stands for the last start of a new member."""

@@ -1,7 +1,7 @@
 """Runs trial starts: checks that a member could start again, before the running member is stopped.
 
 A running etcd does not show that its next start will work, because its flags, files or binary may have changed.
-`nornir_etcd.plan.start` decides when a trial is needed.
+`nornir_etcd.plan.start` decides when a trial is needed. A new member gets one before its first start (`first`).
 
 A trial is a second etcd with the member's binary, user, settings and files. It must never affect the running member, so
 it differs in three ways:

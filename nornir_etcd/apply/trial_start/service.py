@@ -92,7 +92,8 @@ def _settings(start: NextStart) -> Iterator[str]:
 
 
 def _preconditions(start: NextStart) -> Iterator[str]:
-    yield from map(str, settings(start, PRECONDITIONS))
+    # For a new member, they may be about files that are written with its unit.
+    yield from map(str, settings(start, PRECONDITIONS) if start.last.pid else ())
     for setting in settings(start, "|".join(_MANAGED_FOLDERS)):
         yield from (f"ReadWritePaths=-{_MANAGED_FOLDERS[setting.name]}/{word}" for word in setting.words)
 
@@ -113,7 +114,7 @@ def _probes(start: NextStart) -> Iterator[str]:
     for path in (paths.data, paths.guard, posixpath.dirname(paths.database), paths.database, wal):
         if start.last.stamps.get(path):
             yield shell_call("writable_if_owned" if start.planned else "writable", path)
-    if config := start.flags.get("config-file"):
+    if start.last.pid and (config := start.flags.get("config-file")):
         yield shell_call("readable", config)
     for output in start.flags.get("log-outputs", "").split(","):
         if output not in {"", "systemd/journal", *STREAM_OUTPUTS} and not settings(start, "LogsDirectory"):

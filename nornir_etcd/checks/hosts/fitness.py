@@ -224,13 +224,19 @@ def _check_image(check: Check) -> Finding:
 
 @check.member("preflight.writable", HOST, "critical", only=written_hosts)
 def _check_writable(check: Check, member: MemberState) -> Finding:
-    """Are etcd's folders writable?
+    """Are etcd's folders writable, and can the user of its service reach them?
 
-    Cause: The file system is mounted read-only, often after a disk error, or the folder is immutable.
+    Cause: The file system is mounted read-only, often after a disk error, or the folder is immutable. Or a folder above
+    is closed to other users, as on a hardened host.
 
     Remedy: Look for disk errors with `dmesg`, and mount the file system read-write. If `lsattr -d` shows that the
-    folder is immutable, run `chattr -i` on it.
+    folder is immutable, run `chattr -i` on it. Open a closed folder with `chmod o+x`, or choose folders outside of it.
     """
+    closed = " ".join(member.host_details.closed)
+    has_groups = "SupplementaryGroups=" in check.facts.definitions.get(member.name, member.definition or "")
+    if closed and member.name in check.facts.concern.started and not has_groups:
+        remedy = f"on {member.name}, run `chmod o+x {closed}`, or set ca_dir and etcd_data_dir to folders outside"
+        return check.critical(f"the user {member.paths.user} cannot enter {closed}, so etcd would not start", remedy)
     volumes = check.require(member.host_details.volumes, "the file systems could not be read", "run `df` on the host")
     paths = member.paths
     expected = paths.volumes if member.name in check.facts.concern.started else (paths.ca_dir,)

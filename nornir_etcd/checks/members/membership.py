@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from nornir_etcd.checks.kinds import ENDPOINT, NOTHING, Check, Checks, Finding, MemberState, declared, endpoints_alone
+from nornir_etcd.checks.members.stuck import is_full
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.urls import has_url, host_in, normal_url, replace_url_hosts
 from nornir_etcd.model.cluster import quorum
@@ -24,11 +25,11 @@ check = Checks()
 
 
 def _missing_list_reason(check: Check) -> str:
-    return (
-        "the member list is not known while etcd refuses the controller"
-        if denial_hiding_quorum(check.state)
-        else NO_LIST
-    )
+    if denial_hiding_quorum(check.state):
+        return "the member list is not known while etcd refuses the controller"
+    if any(is_full(member, check.state) for member in check.state.members):
+        return "the member list is not known while etcd accepts no new connection"
+    return NO_LIST
 
 
 @check.member("member.missing", ENDPOINT, "critical")
@@ -254,7 +255,7 @@ def _check_quorum(check: Check) -> Finding:
     # Several endpoints may lead to the same member ID.
     listed = [(member, member.entry.id) for member in check.state.members if member.entry]
     healthy = voters & {number for member, number in listed if member.name in check.state.healthy}
-    reached = voters & {number for member, number in listed if not is_blind(member.endpoint)}
+    reached = voters & {number for member, number in listed if not _is_unchecked(check, member)}
     needed = quorum(len(voters))
     unchecked = len(voters - reached - healthy)
     # The member list shows that a quorum has answered, even if fewer members are known to be healthy.
@@ -272,11 +273,16 @@ def _check_quorum(check: Check) -> Finding:
     return check.ok(message)
 
 
+def _is_unchecked(check: Check, member: MemberState) -> bool:
+    """Whether the controller cannot ask a member, although it may be healthy."""
+    return is_blind(member.endpoint) or is_full(member, check.state)
+
+
 def _quorum_finding_without_list(check: Check) -> Finding:
     """Return the quorum finding if there is no member list: the quorum is lost, or the controller cannot see it."""
     members = check.state.members
     needed = check.state.cluster.quorum
-    unchecked = sum(isinstance(host.endpoint.client_port, Unknown) or is_blind(host.endpoint) for host in members)
+    unchecked = sum(isinstance(host.endpoint.client_port, Unknown) or _is_unchecked(check, host) for host in members)
     is_leaderless = any(status.leader == 0 for status in check.facts.statuses.values())
     check = check.showing(not_asked=unchecked)
     unread = [member.name for member in members if member.host.error]

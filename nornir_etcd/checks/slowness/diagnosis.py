@@ -5,6 +5,7 @@ from typing import Literal
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import Check, Kind
+from nornir_etcd.checks.members import stuck
 from nornir_etcd.checks.slowness import codes
 from nornir_etcd.checks.slowness.coverage import has_measured_disks, ruled_out, unread
 from nornir_etcd.checks.slowness.cpu import cpu_suspects
@@ -26,7 +27,7 @@ from nornir_etcd.model.activity.cluster import ClusterActivity
 from nornir_etcd.model.activity.series import at_least
 from nornir_etcd.report.data.diagnosis import DiagnosisReport
 from nornir_etcd.report.figures import duration, plural
-from nornir_etcd.report.model import Finding
+from nornir_etcd.report.model import Finding, Severity
 from nornir_etcd.unknown import Unknown
 
 RULES = (
@@ -84,9 +85,13 @@ def _present_findings(
     findings = [_finding(cause, facts, symptom if cause is causes[0] else "") for cause in causes]
     # A member that does not answer matters more than what all members share, such as a busy machine.
     local_count = sum(cause.stands_out for cause in causes)
-    yield from findings[:local_count]
     stopped = {name for cause in causes if cause.mechanism == "stopped" for name in cause.members}
-    if reasons := {name: reason for name, reason in _unmeasured_members(activity) if name not in stopped}:
+    reasons = {name: reason for name, reason in _unmeasured_members(activity) if name not in stopped}
+    for finding in stuck.check(facts):
+        if finding.severity is Severity.CRITICAL and reasons.pop(finding.subject, None) is not None:
+            yield finding.model_copy(update={"message": f"{finding.subject}: {finding.message}"})
+    yield from findings[:local_count]
+    if reasons:
         check = Check(codes.UNMEASURED.code, facts.state.name, facts, reasons)
         yield check.unknown(f"{', '.join(reasons)} could not be measured", "find out why with `nornir-etcd verify`")
     yield from findings[local_count:]

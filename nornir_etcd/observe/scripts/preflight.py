@@ -70,6 +70,7 @@ def host_details_script(paths: Layout, runtime: Runtime) -> str:
         sockets=" ".join(path for group in SOCKETS.values() for path in group),
         folders=" ".join(paths.volumes),
         ancestors="|".join(_mount_point_patterns(paths)),
+        entered="" if paths.deploy_mode.is_in_container else f"{paths.etcd} {paths.data}",
         manifests=paths.manifests,
         manifest=paths.definition,
         leftovers=f"{paths.kube_base_dir}/tmp",  # noqa: S108 - kubeadm's own folder
@@ -120,6 +121,7 @@ def parse_host_details(
         kubelets=output.read("kubelets", lambda text: tuple(map(_parse_kubelet, _lines(text)))),
         manifests=output.read("manifests", _parse_manifests),
         volumes=output.read("volumes", lambda text: _parse_volumes(text, paths, mounts)),
+        closed=tuple(sorted({line.rstrip("/") for line in _lines(output["closed"].stdout)})),
         leftovers=output.read("leftovers", _parse_sizes),
         spare_files=output.read("spare_files", _parse_spare_files),
         peers={peer: probes if isinstance(probes, Unknown) else _probe_result(probes, peer) for peer in peers},

@@ -2,7 +2,7 @@
 # Reads the host details that preflight checks: `preflight` prints them after the output of `survey`. The runtime's
 # script provides `ask_name`; identity.sh provides `daemon_pids`; boot.py provides `read_boot`.
 : "${tools?}" "${sockets?}" "${folders?}" "${ancestors?}" "${manifests?}" "${manifest?}" "${runs_etcd?}" "${peers?}"
-: "${peer_port?}" "${probe_seconds?}" "${leftovers?}" "${members=}" "${guard?}"
+: "${peer_port?}" "${probe_seconds?}" "${leftovers?}" "${members=}" "${guard?}" "${user?}" "${entered?}"
 
 newline='
 '
@@ -22,6 +22,21 @@ volumes() {
     done
     df -Pk "$@"
     df -Pi "$@" 2>/dev/null || : # not every df knows inodes
+}
+# closed: prints each folder above those in `entered` that etcd's user cannot enter. A folder with an
+# ACL may allow it. A user who does not exist yet gets only the rights of others.
+closed() {
+    uid=$(id -u "$user" 2>/dev/null)
+    [ "$uid" != 0 ] || return 0
+    groups=" $(id -G "$user" 2>/dev/null) "
+    for at in $entered; do
+        while at=${at%/*}; [ -n "$at" ]; do [ ! -d "$at" ] || set -- "$@" "$at/"; done
+    done
+    # shellcheck disable=SC2012 # only `ls` shows that there is an ACL
+    [ $# -eq 0 ] || ls -ldn "$@" | while read -r rights _ owner group rest; do
+        case $rights in *+ | d????????[xt]*) continue ;; d?????[xs]*) case $groups in *" $group "*) continue ;; esac ;; esac
+        [ "$owner" = "$uid" ] || printf '%s\n' "/${rest#* /}"
+    done
 }
 mounts() { grep -E "^[^ ]+ ($ancestors) " /proc/self/mounts; }
 manifests() {
@@ -150,6 +165,7 @@ preflight() {
         part sockets sockets
         part volumes volumes
         part mounts mounts
+        [ -n "$members" ] || part closed closed
         part leftovers leftovers
         part spare_files spare_files
         part manifests manifests

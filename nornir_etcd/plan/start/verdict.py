@@ -10,7 +10,8 @@ from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.model import commands
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.start import LastStart
+from nornir_etcd.model.start import NEVER_STARTED, LastStart
+from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.boot import boot_fault
 from nornir_etcd.plan.pod_start import sandbox_fault
 from nornir_etcd.plan.start import certificates, pod, rules, service
@@ -19,10 +20,11 @@ from nornir_etcd.plan.start.next_start import NextStart
 from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Mapping, Sequence
 
     from nornir_etcd.model.state import ClusterState
     from nornir_etcd.plan.actions import Disturbance
+    from nornir_etcd.plan.step import Step
 
 VERIFY_REMEDY = "see `nornir-etcd verify`"
 
@@ -72,6 +74,14 @@ def needed_trial(member: MemberState, state: ClusterState, stop: Disturbance, pl
     if start is None or not _has_something_to_lose(member, state, planned) or not differences(start):
         return None
     return None if isinstance(start_fault(member, state, stop, planned), Fault) else start
+
+
+def first_starts(wave: Sequence[Step], state: ClusterState, definitions: Mapping[str, str]) -> list[NextStart]:
+    """Return the starts of the members that a wave adds to a cluster, or starts for the first time."""
+    joining = {step.host for step in wave if step.action is Action.ADD_LEARNER}
+    written = {step.host for step in wave if step.action is Action.START_MEMBER and step.creates_definition}
+    new = [member for member in state.on(joining | written) if member.name in joining or not member.has_data]
+    return [NextStart(member, NEVER_STARTED, definitions[member.name]) for member in new if member.name in definitions]
 
 
 def _has_something_to_lose(member: MemberState, state: ClusterState, planned: str) -> bool:
