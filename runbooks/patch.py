@@ -38,9 +38,17 @@ dpkg --force-confold --configure --pending
 apt-get -y -o Dpkg::Options::=--force-confold {UPGRADE}
 """
 
-# A reboot removes both files. Packages create the second, and kured acts on it, so this runbook only reads it.
+# A reboot removes this file.
 UNFINISHED = "/run/nornir-etcd-patch"
-REBOOT_REQUIRED = "/run/reboot-required"
+
+# This script succeeds if a reboot is due. Only some of Debian's packages create /run/reboot-required, on which kured
+# acts too, and dnf never does. So it also asks dnf, and looks for a kernel that was installed after init had started.
+REBOOT_DUE = f"""
+booted=$(awk 'NR == 1 {{ ticks = $22 }} /^btime/ {{ printf "%d", $2 + ticks / 100 + 1 }}' /proc/1/stat /proc/stat)
+test -e {UNFINISHED} || test -e /run/reboot-required ||
+    find /boot -maxdepth 1 -name 'vmlinu[xz]-*' -newerct "@$booted" 2>/dev/null | grep -q . ||
+    {{ needs-restarting -r || dnf -C needs-restarting -r; }} 2>/dev/null | grep -q '^Reboot is required'
+"""
 
 LOCK_SECONDS = 600
 
@@ -61,7 +69,7 @@ def patch(  # noqa: PLR0913 - one parameter for each option
 
     def is_patched(member: Member) -> bool:
         name = "look for updates (a dry run does not refresh the list)" if run.dry_run else "look for updates"
-        command = f"({pending or PENDING}\n) || exit\ntest ! -e {UNFINISHED} && test ! -e {REBOOT_REQUIRED} || exit 100"
+        command = f"({pending or PENDING}\n) || exit\nif ({REBOOT_DUE}); then exit 100; fi"
         # INFO shows this read without -v, because its output names the updates that are kept back.
         result = member.read(
             task=shell, name=name, command=command, accept=(0, 100), timeout=300, severity_level=logging.INFO

@@ -31,11 +31,11 @@ LABELS = {action.value: action.value for action in Action} | {
     "observe_deeper": "reading its metrics",
     "scan_for_hash": "hashing its data",
     "digest_snapshot": "reading its snapshot",
-    "read_crash_log": "reading the container's log",
+    "read_crash_log": "reading etcd's log",
     "await_watch": "watching",
     "digest_log": "reading its log",
     "check_v2store": "checking its v2 store",
-    "container_log": "reading the container's log",
+    "container_log": "reading etcd's log",
 }
 """The text to show while a task runs, by task name. Steps have the same text as in the plan.
 

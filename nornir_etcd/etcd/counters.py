@@ -40,6 +40,7 @@ class Counters(NamedTuple):
     hash_seconds: float = 0
     snapshots_started: float = 0
     snapshots_ended: float = 0
+    streamed_reads: float = 0  # the calls of RangeStream (from 3.7), which etcd never logs as slow
 
     def minus(self, earlier: "Counters") -> "Counters":
         """Return how much each counter has grown."""
@@ -97,15 +98,17 @@ _FIELDS = {
     "etcd_mvcc_db_total_size_in_bytes": "database_bytes",
 }
 """The field to which each metric is added."""
-# gRPC's metrics have 700 lines, of which only those about snapshots are parsed.
-_PATTERNS = [f'{name}(?=.{{0,100}}"Snapshot")' if name.startswith("grpc_") else name for name in _FIELDS]
+# gRPC's metrics have 700 lines, of which only those about snapshots and streamed reads are parsed.
+_METHODS = {"grpc_server_started_total": "(?:Snapshot|RangeStream)", "grpc_server_handled_total": "Snapshot"}
+_PATTERNS = [f'{name}(?=.{{0,100}}"{_METHODS[name]}")' if name in _METHODS else name for name in _FIELDS]
 
 
 def parse_counters(body: bytes) -> Maybe[tuple[Counters, Gauges]]:
     """Parse one response of /metrics. A figure is zero if it is missing, as some are until their first event."""
     values: dict[str, float] = {}
     for sample in optional_samples(body, _PATTERNS):
-        if (field := _FIELDS.get(sample.name)) and 0 <= sample.value <= MAX_VALUE:
+        field = "streamed_reads" if sample.labels.get("grpc_method") == "RangeStream" else _FIELDS.get(sample.name)
+        if field and 0 <= sample.value <= MAX_VALUE:
             values[field] = values.get(field, 0) + sample.value
     if "fsyncs" not in values:
         return Unknown(f"/metrics has no {WAL_FSYNC}")

@@ -50,7 +50,7 @@ class NodePod(NamedTuple):
     name: str
     uid: str
     labels: Mapping[str, str]
-    controller: str  # the kind of its controller; empty for a bare Pod
+    controller: str  # the kind of its controller, after its API version unless that is apps/v1; empty for a bare Pod
     is_static: bool = False
     is_finished: bool = False
     is_terminating: bool = False
@@ -134,9 +134,14 @@ def parse_budgets(body: Any) -> list[DisruptionBudget]:
     return [_parse_budget(item) for item in body["items"]]
 
 
+def _kind_of(owner: Any) -> str:
+    """Return an owner's kind. Another API may have a DaemonSet too, whose Pods kubectl evicts from 1.34."""
+    return str(owner["kind"] if owner.get("apiVersion") == "apps/v1" else f"{owner.get('apiVersion')} {owner['kind']}")
+
+
 def _parse_pod(body: Any) -> NodePod:
     metadata = body["metadata"]
-    controllers = (owner["kind"] for owner in metadata.get("ownerReferences", ()) if owner.get("controller"))
+    controllers = (_kind_of(owner) for owner in metadata.get("ownerReferences", ()) if owner.get("controller"))
     return NodePod(
         namespace=metadata["namespace"],
         name=metadata["name"],

@@ -25,7 +25,7 @@ MAX_LOG_LINES = 2000
 goroutines (at most 230 were observed)."""
 MAX_LINE_CHARACTERS = 4096
 """Maximum characters to read of a line."""
-STALE_CONTAINER = Unknown("its container is older than its manifest, or than the host's boot")
+STALE_CONTAINER = Unknown("etcd has not started since its manifest or unit was written, or since the host's boot")
 REGISTRY_DEADLINE_SECONDS = 30.0
 """Time limit for registry.sh, which waits for at most 5 s for each of its four requests."""
 

@@ -26,12 +26,12 @@ SHORT_TABLE_LABELS = (
     "database",
     "database in use",
     "linearizable read",
-    "container",
+    "run ID",
     "restarts",
     "certificate",
 )
 """The labels of the attributes in the short table, which has a row for each member."""
-MONOSPACE_LABELS = ("address", "member ID", "image", "container", "hash of the data")
+MONOSPACE_LABELS = ("address", "member ID", "image", "run ID", "hash of the data")
 """The labels of the attributes that users copy. They are shown in a fixed-width font."""
 
 
@@ -108,8 +108,8 @@ def _member_cells(member: MemberReport) -> dict[str, Cell]:
         "member ID": Cell(member.member_id),
         "version": Cell(member.version),
         "image": Cell(member.image),
-        "container": Cell(member.container),
-        "container state": Cell(state, "ok" if state == "running" else "critical"),
+        "run ID": Cell(member.container),
+        "run state": Cell(state, "ok" if state == "running" else "critical"),
         "restarts": _number_cell(member.restarts),
         "certificate": certificate_cell(member),
         "database": database_cell(member),

@@ -52,7 +52,7 @@ from nornir_etcd.util.escape import escape_controls
 SPARE_MEMBER_COLUMNS = (
     "linearizable read",
     "database in use",
-    "container",
+    "run ID",
     "database",
     "restarts",
     "address",

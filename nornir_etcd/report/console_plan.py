@@ -100,7 +100,7 @@ def _failure_blocks(plan: Sequence[StepReport], cause: str) -> Iterator[list[Ren
         if step.error not in ("", cause):
             yield [Text(f"✗ {step.error}", style="bold red")]
         if step.log:
-            heading = Text(f"{step.host}: last lines of the container's log", style="bold")
+            heading = Text(f"{step.host}: last lines of etcd's log", style="bold")
             yield [heading, Indented(Text("\n".join(step.log), overflow="fold"))]
 
 

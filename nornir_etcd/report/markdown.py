@@ -207,7 +207,7 @@ def _failure_blocks(plan: Iterable[StepReport], cause: str) -> Iterator[str]:
         if step.error not in ("", cause):
             yield f"**{escape(step.id)} failed:** {escape(step.error)}"
         if step.log:
-            yield f"Last lines of the container's log on {escape(step.host)}:"
+            yield f"Last lines of etcd's log on {escape(step.host)}:"
             yield _code_block("\n".join(step.log))
 
 

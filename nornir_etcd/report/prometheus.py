@@ -223,7 +223,7 @@ def _member_samples(member: MemberReport) -> Iterator[Sample]:
         ("raft_index", "Raft index.", member.raft_index),
         ("raft_applied_index", "Last applied Raft index.", member.raft_applied_index),
         ("leader_changes", "Leader changes since the member started.", member.leader_changes),
-        ("container_restarts", "Restarts of the container.", member.restarts),
+        ("container_restarts", "Restarts of the container or service.", member.restarts),
         ("wal_fsync_p99_seconds", "99th percentile of a WAL fsync.", member.wal_fsync_p99_seconds),
         ("backend_commit_p99_seconds", "99th percentile of a backend commit.", member.backend_commit_p99_seconds),
         ("clock_offset_seconds", "The host's clock minus the controller's.", member.clock_offset_seconds),

@@ -42,7 +42,7 @@ def _add_learner(task: Task, work: StepWork) -> Result:
 @carries_out(
     Action.START_LEARNER,
     needs="the member list has it as a learner, and its data directory is its own or prepared for it",
-    proof="a container runs, and the learner answers and knows the leader",
+    proof="etcd runs, and the learner answers and knows the leader",
     undo="remove the learner; it has no vote",
 )
 def _start_learner(task: Task, work: StepWork) -> Result:
@@ -92,7 +92,7 @@ def _remove_member(task: Task, work: StepWork) -> Result:
 @carries_out(
     Action.CLEAR_MEMBER,
     needs="the member list does not have it",
-    proof="no container of etcd runs; its manifest or unit, certificates and data directory are gone",
+    proof="no etcd runs; its manifest or unit, certificates and data directory are gone",
     undo="the data directory is kept beside it under another name; the rest is written again",
 )
 def _clear_member(task: Task, work: StepWork) -> Result:
@@ -104,7 +104,7 @@ def _clear_member(task: Task, work: StepWork) -> Result:
 @carries_out(
     Action.SET_DATA_ASIDE,
     needs="the other members are a quorum",
-    proof="no container of etcd runs, and the data directory is gone from its place",
+    proof="no etcd runs, and the data directory is gone from its place",
     undo="the data directory is kept beside it under another name",
 )
 def _set_data_aside(task: Task, work: StepWork) -> Result:
@@ -128,7 +128,7 @@ def _update_peer_url(task: Task, work: StepWork) -> Result:
 @carries_out(
     Action.READDRESS_MEMBER,
     needs="the member list has the new peer URL",
-    proof="a new container runs, and the member answers a linearizable read",
+    proof="etcd has started anew, and the member answers a linearizable read",
     undo="write the former manifest or unit again",
 )
 def _readdress_member(task: Task, work: StepWork) -> Result:

@@ -130,7 +130,7 @@ def _stop_apiserver(task: Task, work: StepWork) -> Result:
 @carries_out(
     Action.STOP_MEMBER,
     needs="the API servers on all hosts are stopped",
-    proof="no container of etcd runs, and no process has the data open",
+    proof="no etcd runs, and no process has the data open",
     undo="move its manifest or unit back, which is kept in the folder above",
 )
 def _stop_member(task: Task, work: StepWork) -> Result:
@@ -157,7 +157,7 @@ def _replace_data(task: Task, work: StepWork) -> Result:
 @carries_out(
     Action.START_RESTORED_MEMBER,
     needs="the restored data is in its place on every host",
-    proof="a new container runs, and the member answers a linearizable read",
+    proof="etcd has started anew, and the member answers a linearizable read",
     undo="stop all members and move the old data back, unless a client has written",
 )
 def _start_restored_member(task: Task, work: StepWork) -> Result:

@@ -34,7 +34,7 @@ def _rehearse_again(task: Task, work: StepWork) -> Result:
 @carries_out(
     Action.UPGRADE_MEMBER,
     needs="a new check shows that the other voters are a quorum",
-    proof="a container of the expected image runs, and the member answers a linearizable read as that release",
+    proof="etcd runs the expected image, and the member answers a linearizable read as that release",
     undo="write the former manifest or unit again; the diff shows its text",
 )
 def _upgrade_member(task: Task, work: StepWork) -> Result:
@@ -45,7 +45,7 @@ def _upgrade_member(task: Task, work: StepWork) -> Result:
 @carries_out(
     Action.FINISH_UPGRADE,
     needs="the manifest or unit is the expected one",
-    proof="a container of the expected image runs, and the member answers a linearizable read as that release",
+    proof="etcd runs the expected image, and the member answers a linearizable read as that release",
     undo="write the former manifest or unit again, which is kept beside it",
 )
 def _finish_upgrade(task: Task, work: StepWork) -> Result:

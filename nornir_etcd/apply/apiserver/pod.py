@@ -211,7 +211,7 @@ def _diagnose_failed_start(pod: ApiServerPod, change: str, container: Container 
         config = pod.task.nornir.config
         log = run_script(host, config, script, deadline=LOG_DEADLINE_SECONDS, check=False, purpose=purpose)
         line = log.stdout.decode(errors="replace").strip()
-        actual = f"its container is {container.state} after {container.attempt} restarts, {answer}"
+        actual = f"its container is {container.condition} after {container.attempt} restarts, {answer}"
         actual += f", last line of its log: {line}" if line else ""
     return StepFailed(
         f"the API server does not start with {change} (it has {settings.etcd_health_timeout} s to get ready)",

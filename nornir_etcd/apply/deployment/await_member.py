@@ -253,7 +253,7 @@ def _await_answers(
             if (container := host.container) is not None:
                 earlier_attempts = container.attempt if earlier_attempts is None else earlier_attempts
                 if not container.running and container.attempt - earlier_attempts >= MAX_CRASHES:
-                    cause = f"{container.state} after {container.attempt} restarts"
+                    cause = f"{container.condition} after {container.attempt} restarts"
                     raise _crash_loop_error(member.deploy_mode.run_noun, member, cause)
             if host.error is None:
                 deadline.is_running = not host.is_idle

@@ -99,7 +99,7 @@ def _require_version(task: Task, cluster: Cluster) -> None:
             f"the member is not ready with {member.settings.etcd_image} after {seconds} s",
             host=member.name,
             found=problem,
-            remedy="check its log, and which image the container runs",
+            remedy="check its log, and which image it runs",
         )
 
 

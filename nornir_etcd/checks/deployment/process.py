@@ -48,7 +48,7 @@ def _runtime_remedy(member: MemberState) -> str:
 
 @check.member("container.down", HOST, "critical")
 def _check_running(check: Check, member: MemberState) -> Finding:
-    """Does the etcd container run?
+    """Does etcd's container or service run?
 
     Severity: critical; warning if etcd runs, but is started in another way than `etcd_deploy_mode` expects.
 
@@ -79,9 +79,9 @@ def _evaluate_container(check: Check, member: MemberState, container: Container 
         log = member.deploy_mode.start_log
         message = ": ".join(filter(None, ("nothing has started etcd yet", kubelet_error(member))))
         return check.critical(message, f"{DEPLOY}; if it does not start, read `{log}` there")
-    check = check.showing(container=container.id[:13], state=container.state, restarts=container.attempt)
+    check = check.showing(run_id=container.id[:13], state=container.condition, restarts=container.attempt)
     if container.running:
-        return check.ok(f"the container runs, {plural(container.attempt, 'restart')}")
+        return check.ok(f"the {member.deploy_mode.run_noun} runs, {plural(container.attempt, 'restart')}")
     reason, remedy = explain_crash(member, check.state)
     remedy = remedy or f"{DEPLOY}; if it does not start, read `{runtime.log_command(container.id)}` there"
     return check.critical(f"etcd does not run{reason and f': {reason}'}", remedy)
@@ -140,7 +140,7 @@ def _check_second_definition(check: Check, member: MemberState) -> Finding:
 
 @check.member("container.image", HOST, "warning", only=is_startable, settings=("etcd_image",))
 def _check_image(check: Check, member: MemberState) -> Finding:
-    """Does the container run the image that the inventory expects?
+    """Does etcd run the image that the inventory expects?
 
     Cause: The inventory has a new version or registry that is not rolled out yet, or the manifest was edited on the
     host.
@@ -152,20 +152,20 @@ def _check_image(check: Check, member: MemberState) -> Finding:
     expected = member.settings.etcd_image
     images = check.require(host.error or host.images, remedy=_runtime_remedy(member))
     if host.container is None:
-        return check.unknown("there is no container to look at", expected=expected)
+        return check.unknown("nothing has started etcd yet", expected=expected)
     running = host.container.image_id
     if not running:
         return check.unknown("etcd does not run, so its program cannot be compared", expected=expected)
     if images.get(expected) == running:
-        return check.ok("the container runs the expected image", image=expected, digest=running)
+        return check.ok(f"the {member.deploy_mode.run_noun} runs the expected image", image=expected, digest=running)
     image = next((tag for tag, image_id in images.items() if image_id == running), running)
-    fault = f"the container runs another image: expected {expected}, found {image}"
+    fault = f"the {member.deploy_mode.run_noun} runs another image: expected {expected}, found {image}"
     return check.warning(fault, remedy_for(member, check.state), expected=expected, found=image)
 
 
 @check.member("container.restarts", HOST, "warning", only=is_startable, settings=("etcd_restarts_warning",))
 def _check_restarts(check: Check, member: MemberState) -> Finding:
-    """Has the container restarted only a few times?
+    """Has etcd restarted only a few times?
 
     The kubelet's count lasts as long as the Pod exists, so the warning ends after a day without a restart.
 
@@ -179,7 +179,7 @@ def _check_restarts(check: Check, member: MemberState) -> Finding:
     """
     container = _require_container(check, member)
     if container is None:
-        return check.unknown("there is no container to look at")
+        return check.unknown("nothing has started etcd yet")
     log = member.deploy_mode.crash_log(container.id)
     limit = member.settings.etcd_restarts_warning
     is_recent = member.host.clock - container.created_ns / 1e9 < DAY
@@ -289,7 +289,7 @@ def _check_digest(check: Check) -> Finding:
         silent = ", ".join(running[""])
         return check.unknown(f"members run different images, and the version of {silent} is not known: {differing}")
     if not together and not tagged:
-        return check.unknown("no host has the expected image, and no etcd container runs")
+        return check.unknown("no host has the expected image, and no etcd runs")
     return check.ok("the image is the same on every host that holds it")
 
 

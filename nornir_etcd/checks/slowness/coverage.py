@@ -36,7 +36,7 @@ def ruled_out(activity: ClusterActivity, state: ClusterState, suspects: Sequence
     }
     suspected = {suspect.figure for suspect in suspects}
     doubted = {_DOUBTS.get(suspect.mechanism) for suspect in suspects}
-    if any(isinstance(member.log, Unknown) for member in activity.members):
+    if any(isinstance(member.log, Unknown) or member.has_unlogged_reads for member in activity.members):
         doubted.add("expensive reads")  # A read can go through a million keys and return none.
     for name, figures in figures_by_cause.items():
         is_measured = all(activity.excess(figures[0].series(member), 0) is not None for member in activity.members)
@@ -67,6 +67,8 @@ def _gaps(member: MemberActivity, state: ClusterState) -> Iterator[str]:
 
     if isinstance(member.readings, Unknown) and member.has_answered:
         yield f"the metrics: {reason(member.readings)}"
+    if member.has_unlogged_reads:
+        yield "the keys of streamed lists (RangeStream): etcd does not log them"
     # The first request only grants the lease.
     if member.has_answered and member.writes[1:] and all(write.outcome == "failed" for write in member.writes[1:]):
         yield f"the time of a write: {member.writes[-1].error}"

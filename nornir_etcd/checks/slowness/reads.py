@@ -28,6 +28,7 @@ MIN_LISTED_KEYS = 200_000
 """Logged reads must add up to one of these. etcd also logs a harmless list if something else has delayed it."""
 MIN_REPEATS = 3
 """Every controller lists its objects once when it starts."""
+UNLOGGED = "not known: etcd does not log streamed lists (RangeStream)"
 REMEDY = "make this client watch the keys instead, or list fewer at a time"
 
 
@@ -55,6 +56,12 @@ def _signs(activity: ClusterActivity, member: MemberActivity, state: ClusterStat
     if (scans := _scans(member)) and activity.excess(CORES.series(member), CORES.limit):
         suspect = list_suspect(member.name, scans, f"{logged_repeats(scans)} {during}", state)
         yield suspect._replace(figure=CORES, evidence=CORES.comparison(activity))
+    streamed = round(member.growth.streamed_reads)
+    if streamed >= MIN_REPEATS and activity.excess(CORES.series(member), CORES.limit) and not _writes_much(member):
+        client = _client_label(_top_receiver(member), state)
+        message = f"expensive reads on {member.name}: {client} streamed {streamed:,} lists {during}"
+        evidence = {"keys": UNLOGGED, **CORES.comparison(activity)}
+        yield Suspect("reads", (member.name,), message, REMEDY, CORES, streamed, evidence, needs_symptom=True)
     if count := activity.excess(RANGES.series(member), RANGES.limit):
         client = _client_label(_top_receiver(member), state)
         message = f"many reads on {member.name}: it serves {count:,.0f} a second to {client}"
@@ -71,6 +78,7 @@ def _traffic_suspect(member: MemberActivity, sent: float, lists: Sequence[LogEve
         return list_suspect(member.name, lists, f"about {plural(per_minute, 'time')} a minute", state, receiver)
     message = f"expensive reads on {member.name}: it sends {size(sent)}/s to {_client_label(receiver, state)}"
     evidence = {"keys": "not known: only the log names them, for reads over 100 ms"}
+    evidence |= {"keys": UNLOGGED} if member.growth.streamed_reads else {}
     return Suspect("reads", (member.name,), message, REMEDY, SENT, sent, evidence)
 
 
@@ -98,9 +106,12 @@ def _scans(member: MemberActivity) -> list[LogEvents]:
     seconds = sum(events.seconds for events in scans)
     is_repeated = sum(events.occurrences for events in scans) >= MIN_SLOW_REQUESTS
     is_dominant = seconds >= 0.75 * sum(events.seconds for events in slow)
-    has_many_writes = any(interval.has_many_writes for interval in member.intervals)
-    is_computed = member.growth.cpu_seconds >= seconds / 4 and not has_many_writes
+    is_computed = member.growth.cpu_seconds >= seconds / 4 and not _writes_much(member)
     return scans if is_repeated and is_dominant and is_computed else []
+
+
+def _writes_much(member: MemberActivity) -> bool:
+    return any(interval.has_many_writes for interval in member.intervals)
 
 
 def heaviest_lists(large_reads: Sequence[LogEvents]) -> list[LogEvents]:

@@ -25,3 +25,8 @@ class Container:
     def running(self) -> bool:
         """Whether the runtime reports the container as running."""
         return self.state == "CONTAINER_RUNNING"
+
+    @property
+    def condition(self) -> str:
+        """The state in a word that also fits a service, such as "exited"."""
+        return self.state.removeprefix("CONTAINER_").lower()

@@ -113,6 +113,11 @@ class MemberActivity:
         return sum(_is_restart(start, end) for start, end in pairwise(readings))
 
     @property
+    def has_unlogged_reads(self) -> bool:
+        """Whether clients have used RangeStream since its start. Its log shows no such read, however slow."""
+        return not isinstance(self.readings, Unknown) and any(each.counters.streamed_reads for each in self.readings)
+
+    @property
     def has_answered(self) -> bool:
         """Whether the controller has reached it at all."""
         return bool(self.intervals) or any(ping.outcome == "answered" for ping in self.pings)

@@ -145,7 +145,7 @@ class Survey(NamedTuple):
             running = processes.parse_processes(output["processes"].stdout)
             sockets = processes.with_published(sockets, running)
             process = processes.process_at(self.address, running, sockets)
-        containers = output.read("containers", runtime.parse_containers, "containers of the runtime")
+        containers = output.read("containers", runtime.parse_containers, "the state of etcd")
         if not isinstance(containers, Unknown):
             containers = paths.deploy_mode.runs(containers, self._process_as_container(process, sockets))
         return HostObservation(

@@ -46,7 +46,7 @@ class StepReport(Part):
     seconds: Annotated[float, Field(ge=0.0, description="How long it took")] = 0.0
     error: Annotated[str, Field(description="Why it failed")] = ""
     refusal: Annotated[RefusalReport | None, Field(description="Why it was not started; null unless refused")] = None
-    log: Annotated[list[str], Field(description="Last lines of the container's log, if the step failed")] = []
+    log: Annotated[list[str], Field(description="Last lines of etcd's log, if the step failed")] = []
     pause_seconds: Annotated[float | None, Field(description="How long a defragmented member did not answer")] = None
     changed: Annotated[
         bool | None,

@@ -110,13 +110,16 @@ def _address(text: str) -> str:
 
 def _key_text(escaped: str) -> str:
     """Return a key as printable text. requests.awk begins each escape with the character 1, and may cut the last."""
-    key = re.sub(rb"\x01(?:([0-3][0-7]{2})|([nrt])|[0-7]*)", _unescape, escaped.encode())
+    key = re.sub(rb"\x01(?:([0-3][0-7]{2})|x([0-9a-f]{2})|([nrt])|x[0-9a-f]?|[0-7]*)", _unescape, escaped.encode())
     text = key.decode(errors="backslashreplace")
     return "".join(character if character.isprintable() else ascii(character)[1:-1] for character in text)
 
 
 def _unescape(escape: re.Match[bytes]) -> bytes:
-    return bytes([int(escape[1], 8)]) if escape[1] else _ESCAPES.get(escape[2], b"")
+    octal, hexadecimal, letter = escape.groups()
+    if octal or hexadecimal:
+        return bytes([int(octal, 8) if octal else int(hexadecimal, 16)])
+    return _ESCAPES.get(letter, b"")
 
 
 def _period(start: float, end: float, since: float) -> str:

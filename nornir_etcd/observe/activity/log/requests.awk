@@ -89,6 +89,12 @@ function parse_request(text,    pieces, count, i, first, quote, is_other_branch)
     if ((quote = index(text, "\""))) text = substr(text, 1, quote - 1)
     # The odd pieces are etcd's own text, and the even ones are the client's strings.
     count = split(text, pieces, "\002")
+    # From 3.7, a part of the messages has braces, and spaces are doubled at random.
+    for (i = 1; i <= count; i += 2) {
+        gsub(/[{]/, "<", pieces[i])
+        gsub(/[}]/, ">", pieces[i])
+        gsub(/  +/, " ", pieces[i])
+    }
     if (pieces[1] != "key:" && pieces[1] !~ /^(compare:|header:<)/) return
     # Requests about users have a name without quotes, which could make the token after it look like a key.
     if (index(pieces[1] pieces[3], "> auth")) return
