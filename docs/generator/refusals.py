@@ -57,6 +57,7 @@ CODES: Final = {
         "lock.lost": "The lock was lost during the run.",
     },
     "Confirmations": {
+        "confirm.certificates": "A CA would be signed again, or an issuer would change. Confirm with `--yes`.",
         "confirm.downtime": "etcd would be down for a while. Confirm with `--accept-downtime`.",
         "confirm.empty": "A cluster that has backups would start empty. Confirm with `--accept-empty`.",
         "confirm.loss": "Restored data would be missing or unusable. Follow the steps, or pass `--accept-loss`.",
@@ -83,6 +84,7 @@ CODES: Final = {
         "member.may_serve": "No quorum is known, but the member may be serving clients.",
         "member.overdue": "A member still runs with an older manifest than the one on its host.",
         "member.unprovable": "The controller could not check the member's health after its start.",
+        "member.no_start": "The trial start of a new member has failed.",
         "member.no_return": "etcd would not start again, or its start would harm the cluster.",
         "member.masked": "The member's unit is masked.",
         "member.read_only": "Something else starts this member, so nornir-etcd cannot.",
@@ -111,6 +113,7 @@ CODES: Final = {
         "data.owner": "Another user owns the data, so etcd could not read it.",
     },
     "Files, flags and images": {
+        "file.link": "A certificate to replace is a link that root does not own.",
         "file.missing": "The member's manifest or unit is missing.",
         "file.unreadable": "The flags in a manifest or unit cannot be read.",
         "file.unwritable": "A file of the plan cannot be written.",
@@ -132,6 +135,8 @@ CODES: Final = {
         "move.pending": "The move to the other `etcd_deploy_mode` must come first.",
     },
     "Certificates": {
+        "ca.expired": "A CA has expired, and this command does not sign it again.",
+        "ca.not_loaded": "etcd or an API server still runs with a CA that was replaced.",
         "ca.missing": "The cluster uses a CA that the controller does not have.",
         "ca.no_key": "The private key of the CA is missing.",
         "ca.cannot_sign": "The CA cannot sign the certificates of the plan.",

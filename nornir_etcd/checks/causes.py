@@ -86,7 +86,7 @@ POSSIBLE_CAUSES: dict[str, tuple[str, ...]] = {
     "member.next_start": ("version.program", "manifests.leftover", "member.data", "manifest.drift", *BAD_CERTIFICATES),
     "member.client_urls": ("manifest.drift",),
     "ca.unequal": ("cert.chain", "cert.files"),
-    "cert.expiring": ("ca.expiring", "cert.files"),
+    "cert.expiring": ("ca.expiring", "cert.files", "cert.chain"),
     "cert.controller": ("ca.expiring",),
     "cert.chain": ("cert.files",),
     "cert.usages": ("cert.files",),

@@ -21,5 +21,7 @@ def first_start_refusal(
     for host, trial in try_starts(nr, first_starts(wave, state, definitions)).items():
         if isinstance(trial, TrialResult) and trial.failure:
             remedy = "correct that in the inventory or on the host, and run the same command again"
-            return Refusal("start.trial", host, f"not started: a trial start failed: {trial.failure}", remedy=remedy)
+            return Refusal(
+                "member.no_start", host, f"not started: a trial start failed: {trial.failure}", remedy=remedy
+            )
     return None

@@ -8,7 +8,6 @@ from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.stuck import RESERVED_FILES, ProcessView, Thread
 from nornir_etcd.report.figures import plural
 
-CODE = "member.stuck"
 _LOG_WRITE = r"pipe_write|sock_alloc_send|unix_|tty_write|wait_woken"
 """The kernel functions in which a write to a full pipe, socket or terminal waits. Go's connections never wait there."""
 
@@ -26,7 +25,7 @@ def _was_inspected(facts: ClusterFacts, member: str) -> bool:
     return member in facts.state.observation.processes
 
 
-@check.member(CODE, BOTH, "critical", only=_was_inspected)
+@check.member("member.stuck", BOTH, "critical", only=_was_inspected)
 def _check_process(check: Check, member: MemberState) -> Finding:
     """Is the process of a member that does not answer free to work?
 

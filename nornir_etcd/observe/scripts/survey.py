@@ -145,7 +145,11 @@ class Survey(NamedTuple):
             running = processes.parse_processes(output["processes"].stdout)
             sockets = processes.with_published(sockets, running)
             process = processes.process_at(self.address, running, sockets)
-        containers = output.read("containers", runtime.parse_containers, "the state of etcd")
+        containers = output.read(
+            "containers",
+            runtime.parse_containers,
+            "containers of the runtime" if paths.deploy_mode.is_in_container else "the service",
+        )
         if not isinstance(containers, Unknown):
             containers = paths.deploy_mode.runs(containers, self._process_as_container(process, sockets))
         return HostObservation(

@@ -192,11 +192,11 @@ class ExistingCertificate(NamedTuple):
     def renewal_reason(self, now: datetime, renewal: Renewal = AS_DUE) -> str:
         """Return why the certificate must be renewed; empty if it can stay."""
         staying = [copy for copy in self.copies if not self.stale_reason(copy)]
+        if absent := [copy.member.name for copy in staying if copy.info is None]:
+            return f"missing on {', '.join(absent)}"
         for copy in self.copies:
             for flaw in self.flaws(copy, now):
                 return flaw.text if copy == self.owner_copy else f"on {copy.member.name}, it {flaw.text}"
-        if absent := [copy.member.name for copy in staying if copy.info is None]:
-            return f"missing on {', '.join(absent)}"
         infos = [copy.info for copy in staying if copy.info is not None]
         if len(staying) < len(self.copies) and self.pair is not None and self.pair.certificate is not None:
             infos.append(describe(self.pair.certificate))

@@ -158,7 +158,9 @@ def test_after_an_interrupt_no_wave_starts_unless_no_member_would_run(
         applied.steps += [step_report(step, status=StepStatus.DONE) for step in steps]
 
     monkeypatch.setattr(waves, "run_host_steps", on_hosts)
-    run = context(interrupted=lambda: bool(worked_on))._replace(desired=SimpleNamespace(cluster=world.cluster))  # type: ignore[arg-type]
+    run = context(interrupted=lambda: bool(worked_on))._replace(
+        desired=SimpleNamespace(cluster=world.cluster, definitions={})
+    )  # type: ignore[arg-type]
     steps = [Step(f"node-{number}", action, "a reason") for number in (1, 2, 3)]
     applied = run_to_end(waves.apply_in_turns(run, Plan(tuple((step,) for step in steps)), world.observe()))
     assert worked_on == done

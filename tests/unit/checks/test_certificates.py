@@ -245,10 +245,10 @@ def with_usages(world: World, usages: tuple[str, ...]) -> bytes:
         (("master-1", "localhost"), ("192.0.2.11", "127.0.0.1"), OK, ""),
         (("*", "master-1", "localhost"), ("192.0.2.11", "127.0.0.1"), OK, ""),
         (("master-1", "localhost", "192.0.2.11"), ("127.0.0.1",), CRITICAL, "192.0.2.11"),
-        (("master-1", "localhost"), ("192.0.2.12", "127.0.0.1"), CRITICAL, "does not name 192.0.2.11"),
-        (("localhost",), ("192.0.2.11", "127.0.0.1"), WARNING, "does not name master-1"),
-        (("master-1",), ("192.0.2.11",), WARNING, "does not name localhost, 127.0.0.1"),
-        ((), (), CRITICAL, "does not name 192.0.2.11, master-1, localhost, 127.0.0.1"),
+        (("master-1", "localhost"), ("192.0.2.12", "127.0.0.1"), CRITICAL, "lacks the name 192.0.2.11"),
+        (("localhost",), ("192.0.2.11", "127.0.0.1"), WARNING, "lacks the name master-1"),
+        (("master-1",), ("192.0.2.11",), WARNING, "lacks the names localhost, 127.0.0.1"),
+        ((), (), CRITICAL, "lacks the names 192.0.2.11, master-1, localhost, 127.0.0.1"),
     ],
 )
 @pytest.mark.parametrize("port", ["client", "peer"])
@@ -321,7 +321,7 @@ def test_kubeadms_certificates_are_read_at_their_own_paths() -> None:
     codes = {code for code, _ in found}
     assert codes == {
         *("cert.served.client", "cert.served.peer", "cert.expiring", "cert.chain", "cert.usages", "cert.sans"),
-        *("cert.exposed", "cert.shared", "cert.controller", "ca.expiring", "ca.shared", "ca.unequal"),
+        *("cert.files", "cert.exposed", "cert.shared", "cert.controller", "ca.expiring", "ca.shared", "ca.unequal"),
     }, "none is placed by this program"
 
 

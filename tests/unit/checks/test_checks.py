@@ -44,6 +44,7 @@ HOST_CODES = {
     "manifest.drift",
     "file.mode",
     "cert.exposed",
+    "cert.files",
     "manifests.leftover",
 }
 """What the host alone tells, by member."""

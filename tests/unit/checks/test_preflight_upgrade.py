@@ -51,7 +51,7 @@ def test_a_member_that_is_down_is_named_with_a_remedy() -> None:
     assert codes(world) == {("member.unhealthy", "master-3"), ("cluster.hash", "example")}
     (line, _) = upgrade.upgrade_refusals(found(world))
     assert line == Refused(
-        "member.unhealthy", "master-3", "refuses connections", "check member.unhealthy", "container", "quorum"
+        "member.unhealthy", "master-3", "refuses connections", "check member.unhealthy", "log", "quorum"
     )
 
 

@@ -43,6 +43,7 @@ def test_our_own_layout_is_the_roles() -> None:
         "/etc/kubernetes/etcd.yaml.former",
         "/etc/systemd/etcd.service.former",
         "/etc/kubernetes/pki/etcd.pem",
+        "/etc/kubernetes/pki/etcd/ca.pem.former",
     )
 
 
@@ -60,6 +61,7 @@ def test_kubeadms_layout_is_kubeadms() -> None:
         "/etc/kubernetes/manifests/kube-apiserver.yaml",
         "/etc/kubernetes/etcd.yaml.former",
         "/etc/systemd/etcd.service.former",
+        f"{folder}/ca.crt.former",
     )
     assert theirs.keys == (f"{folder}/server.key", f"{folder}/peer.key")
     assert theirs.modes == {f"{folder}/server.key": 0o600, f"{folder}/peer.key": 0o600}

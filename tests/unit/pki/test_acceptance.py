@@ -94,7 +94,7 @@ MUTATIONS: dict[str, Callable[[Recipe, Callable[[st.SearchStrategy[str]], str]],
     ),
     "too early": lambda one, _: (
         one.but(not_before=one.not_before + timedelta(minutes=10)).leaf(),
-        f"not valid before {one.not_before + timedelta(minutes=10):%Y-%m-%d %H:%M} UTC",
+        f"is not valid before {one.not_before + timedelta(minutes=10):%Y-%m-%d %H:%M} UTC",
     ),
     "too late": lambda one, _: (
         one.but(not_after=one.not_before + timedelta(minutes=5)).leaf(),

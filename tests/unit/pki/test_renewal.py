@@ -120,7 +120,7 @@ def test_a_leaf_is_renewed_below_the_days_set(asked: Asked, days: float, reason:
 
 def test_a_leaf_outside_its_dates_is_a_reason(asked: Asked) -> None:
     assert str(asked(days=366)).startswith("expired on ")
-    assert str(asked(days=-1)).startswith("not valid before ")
+    assert str(asked(days=-1)).startswith("is not valid before ")
 
 
 def test_a_leaf_that_ends_with_its_ca_is_not_reissued_at_each_run(now: datetime) -> None:

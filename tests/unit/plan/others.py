@@ -13,6 +13,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import NameOID
 
+from nornir_etcd.apply.certificates.existing import renewed_leaf
 from nornir_etcd.model.cluster import load_clusters
 from nornir_etcd.model.kubespray import host_of
 from nornir_etcd.model.observation import (
@@ -29,10 +30,9 @@ from nornir_etcd.pki import keys
 from nornir_etcd.pki.authority import Authority, make_authority
 from nornir_etcd.pki.certificate import USAGES, describe
 from nornir_etcd.pki.leaf import Leaf
-from nornir_etcd.pki.reissue import reissue
 from nornir_etcd.pki.store_content import Pair, StoreContent
 from nornir_etcd.plan.certificates.copies import existing_certificates, host_not_in_inventory
-from nornir_etcd.plan.certificates.existing import CertificatePlan, plan_existing
+from nornir_etcd.plan.certificates.existing import CertificatePlan, plan_existing, renewal_reasons
 from nornir_etcd.plan.desired import AS_DUE, Renewal
 from nornir_etcd.settings import HostVariables
 from tests.unit.builders import NOW
@@ -147,9 +147,11 @@ class Others:
     def issue(self, renewal: Renewal = AS_DUE, *, now: datetime = NOW) -> None:
         """Issue what is due, as the steps do."""
         state = self.state()
-        for one in existing_certificates(state, self.store):
-            if one.renewal_reason(now, renewal) and not host_not_in_inventory(one, state):
-                leaf = reissue(self.ca, one.template.pem, one.request, now=now, exchange=one.replace_name)
+        certificates = existing_certificates(state, self.store)
+        reasons = renewal_reasons(certificates, now, renewal)
+        for one in certificates:
+            if one.name in reasons and not host_not_in_inventory(one, state):
+                leaf = renewed_leaf(one, self.ca, now)
                 leaves = self.store.leaves | {one.name: Pair(leaf.certificate_pem, leaf.key_pem)}
                 self.store = self.store._replace(leaves=leaves)
 
@@ -163,16 +165,19 @@ class Others:
                     self.put(copy.member.name, copy.path, leaf)
 
 
-def kubeadms(*, age: int = 0, hosts: Sequence[str] = HOSTS, begins_with_ca: bool = False) -> Others:
+def kubeadms(
+    *, age: int = 0, hosts: Sequence[str] = HOSTS, begins_with_ca: bool = False, ca: Authority | None = None
+) -> Others:
     """Return a cluster of kubeadm's (cmd/kubeadm/app/phases/certs/certlist.go).
 
     Args:
         age: days since the certificates were made; the CA is a thousand days older.
         hosts: the names of the hosts.
         begins_with_ca: the certificates begin when their CA does, as many releases let them.
+        ca: the CA; a new one by default.
     """
     made = NOW - timedelta(days=age)
-    ca = make_authority("etcd-ca", now=made - timedelta(days=1000))
+    ca = ca or make_authority("etcd-ca", now=made - timedelta(days=1000))
     begins = ca.certificate.not_valid_before_utc if begins_with_ca else made
     dates = {"begins": begins, "ends": made + timedelta(days=365)}
     others = Others({name: {"etcd_preset": "kubeadm"} for name in hosts}, ca)

@@ -85,9 +85,8 @@ def test_what_another_tool_has_renewed_since_stays() -> None:
     found = kubeadms(age=350)
     found.issue()
     found.place()
-    newer = kubeadms(age=-1)
+    newer = kubeadms(age=0, ca=found.ca)
     found.files["node2"] = newer.files["node2"]
-    found.ca = newer.ca
     assert not [step for step in ids(found) if "node2" in step]
 
 

@@ -185,7 +185,14 @@ def test_only_planned_restarts_wait_for_a_trial_and_no_step_starts_a_forced_memb
     for action in Action:
         questions = wave_questions([Step(HOST, action, "")], state, {HOST: started.definition}, accept_downtime=False)
         tried |= {str(action) for question in questions if starts_to_try(question)}
-    assert tried == {"start-member", "replace-manifest", "move-member", "upgrade-member", "defragment-offline"}
+    assert tried == {
+        "start-member",
+        "restart-member",
+        "replace-manifest",
+        "move-member",
+        "upgrade-member",
+        "defragment-offline",
+    }
     with_flag(started, "--force-new-cluster")
     forced = {HOST: started.state.member(HOST).definition}
     for action in (Action.START_RESTORED_MEMBER, Action.START_LEARNER):

@@ -18,6 +18,7 @@ from unittest.mock import patch
 from nornir_etcd.apply import gate, waves
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import ApplyContext, step_report
+from nornir_etcd.apply.trial_start import first
 from nornir_etcd.apply.turns import run_to_end
 from nornir_etcd.checks import KINDS, unfinished
 from nornir_etcd.checks.causes import with_causes
@@ -261,6 +262,7 @@ class Walk:
             patch.object(gate, "observe_for_gate", observe),
             patch.object(gate, "await_other_apiservers", lambda *_: (observe(), [])),
             patch.object(gate, "try_starts", lambda *_: {}),
+            patch.object(first, "try_starts", lambda *_: {}),
             patch.object(gate, "run_host_steps", self._on_hosts),
             patch.object(waves, "run_host_steps", self._on_hosts),
             patch.object(waves, "run_controller_step", self._on_controller),

@@ -40,7 +40,7 @@ def read(**parts: str) -> HostDetails:
 def test_what_is_not_there_is_unknown() -> None:
     nothing = parse_host_details(HostOutput(), PATHS, runtime("containerd"), (PEER,), None)
     for value in (*nothing, *nothing.peers.values()):
-        assert isinstance(value, (Unknown, dict))
+        assert isinstance(value, Unknown) or value in ({}, (), nothing.peers)
 
 
 def test_a_part_that_failed_is_unknown_with_its_own_message() -> None:

@@ -101,7 +101,9 @@ def test_a_step_begins_exactly_if_the_danger_does_not_concern_it(action: Action,
     situation = SITUATIONS[name]
     step = step_of(action)
     line = refusal(step, *made(name))
-    assert bool(line) == (action.disturbance in situation.forbids.split()), line
+    # This is the only restart that writes no definition.
+    needs_files = (action, name) == (Action.RESTART_MEMBER, "it has lost its manifest")
+    assert bool(line) == (action.disturbance in situation.forbids.split() or needs_files), line
     if line:
         assert line.startswith(f"{step.host}: ")
         assert line == situation.reason
