@@ -21,7 +21,9 @@ SETTING = r"(?:set (\w+) to (\S+)|raise (\w+)) in the inventory"
 """A variable with its new value, or one to raise, which is doubled."""
 CONFIRMED = {"restore": ["--confirm", "example"], "recover": ["--confirm", "example"]}
 """The answer to the question that a command asks on a terminal."""
-MOST = 6
+ANSWERS = {"confirm.certificates": "--yes", "confirm.repair": "--yes", "confirm.no_margin": "--accept-no-margin"}
+"""The option that answers another question on a terminal, by the code of the refusal without one."""
+MOST = 3
 """Remedies that are followed one after the other. A fault that needs more is not advised on."""
 
 
@@ -42,7 +44,7 @@ def change_inventory(workspace: Workspace, advice: str) -> bool:
     setting = re.search(SETTING, advice)
     if setting is None:
         return False
-    groups = workspace.directory / "groups.yaml"
+    (groups,) = workspace.directory.rglob("groups.yaml")
     content = yaml.safe_load(groups.read_text())
     data = content["etcd"]["data"]
     name = setting[1] or setting[3]
@@ -52,35 +54,64 @@ def change_inventory(workspace: Workspace, advice: str) -> bool:
     return data[name] != former
 
 
+class NeedsPerson(Exception):
+    """The advice names no command that helps: what is left is work for a person."""
+
+
 def advised(run: Run, typed: Sequence[str]) -> tuple[str, str, str] | None:
     """Return the most urgent remedy with a host and a command in it; None if nothing is wrong.
 
     Args:
-        run: the run that shows the remedy.
+        run: the run that shows the remedy, in a refusal or else in a finding.
         typed: the commands that did not help. Then the remedy's next one is for this case.
+
+    Raises:
+        NeedsPerson: the remedy has no command.
     """
-    for one in problems(run):
-        commands = re.findall(COMMAND, one["remedy"])
-        assert commands, (one["code"], one["message"], one["remedy"])
+    for one in (*run.cluster["refused"], *problems(run)):
+        commands = [pair for pair in re.findall(COMMAND, one["remedy"]) if pair[0] or pair[1].startswith("nornir-etcd")]
+        if not commands or one["remedy"].startswith("1. "):
+            raise NeedsPerson(f"{one['code']}: {one['remedy']}")
         host, command = next((pair for pair in commands if pair[1] not in typed), commands[-1])
         return one["remedy"], host, command
     return None
 
 
 def follow(workspace: Workspace, run: Run) -> list[str]:
-    """Type what a run advises, and then what `verify` advises, until nothing is wrong; return what was typed."""
+    """Type what a run advises, then what its refusal or `verify` advises, until nothing is wrong; return what was typed.
+
+    Raises:
+        NeedsPerson: the last advice is work for a person.
+    """
     typed: list[str] = []
+    shown = [run.out]
     while (advice := advised(run, typed)) is not None:
         remedy, host, command = advice
-        assert len(typed) < MOST, f"{typed}\n{run.out}"
+        is_changed = change_inventory(workspace, remedy)
+        assert len(typed) < MOST, "\n".join([f"more than {typed}", *shown])
+        assert is_changed or typed[-1:] != [command], "\n".join([f"`{command}` advises itself", *shown])
         typed.append(command)
-        change_inventory(workspace, remedy)
         if host:
             workspace.lab.run(host, command, timeout=60)
         else:
-            program, *words = shlex.split(command)
-            assert program == "nornir-etcd", command
-            workspace.run(*words, *CONFIRMED.get(words[0], ()))
-        run = workspace.run("verify")
-    assert [member["healthy"] for member in run.cluster["members"]] == [True] * len(workspace.lab.nodes), run.out
+            run = _type(workspace, command)
+            shown.append(run.out + run.err)
+        if host or not run.report or not run.cluster["refused"]:
+            run = workspace.run("verify")
+            shown.append(run.out)
+    assert all(member["healthy"] for member in run.cluster["members"]), run.out
     return typed
+
+
+def _type(workspace: Workspace, command: str) -> Run:
+    """Run one of our commands, and answer its questions with yes."""
+    _, *words = shlex.split(command)
+    words += CONFIRMED.get(words[0], ())
+    words = [_cluster_name(workspace) if word == "example" else word for word in words]
+    run = workspace.run(*words)
+    codes = {refusal["code"] for refusal in run.cluster["refused"]} if run.report else set()
+    return workspace.run(*words, *(ANSWERS[code] for code in codes)) if codes and codes <= set(ANSWERS) else run
+
+
+def _cluster_name(workspace: Workspace) -> str:
+    return next(path.name for path in (workspace.directory / "certs").iterdir() if path.is_dir())

@@ -106,3 +106,5 @@ BY_HAND = {
     "waiver.expired": "people decide whether a finding is still accepted",
 }
 """Why no command of this program is the whole remedy of a finding."""
+
+IN_EVERY_KIND: set[str] = set()
