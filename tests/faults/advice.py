@@ -78,7 +78,7 @@ def advised(run: Run, typed: Sequence[str]) -> tuple[str, str, str] | None:
 
 
 def follow(workspace: Workspace, run: Run) -> list[str]:
-    """Type what a run advises, then what its refusal or `verify` advises, until nothing is wrong; return what was typed.
+    """Type what a run advises, then what its refusal or `verify` advises, until nothing is wrong. Return the commands.
 
     Raises:
         NeedsPerson: the last advice is work for a person.
