@@ -10,6 +10,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from nornir_etcd import load_workspace
 from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from nornir_etcd.lab.clusters.site import Site
@@ -74,7 +75,7 @@ class AnyCluster:
             self.vary(**STEADY)
         if not self.is_pod:
             self.vary(etcd_programs=str(programs(DEFAULT_VERSION, folder / "programs")))
-        with self.workspace.nornir() as nr:
+        with load_workspace(self.workspace.directory) as nr:
             (cluster,), _ = clusters_in(nr.inventory)
         self.paths = {member.name: layout(member.settings) for member in cluster.members}
         self.store = self.workspace.directory / "certs" / cluster.name

@@ -11,7 +11,14 @@ from nornir_etcd.pki.certificate import load_all
 from nornir_etcd.pki.expired_ca import cas_in
 from nornir_etcd.pki.flaws import Flaw, FlawKind, Needs
 from nornir_etcd.plan.certificates.copies import client_certificates
-from nornir_etcd.plan.certificates.judgement import ca_path, certificate_path, checked_ports, judge, port_needs
+from nornir_etcd.plan.certificates.judgement import (
+    ca_path,
+    certificate_path,
+    checked_ports,
+    is_missing,
+    judge,
+    port_needs,
+)
 
 REISSUE = "run `nornir-etcd certs`, which issues it again"
 OTHER_TOOL = "renew it with the tool that issued it"
@@ -88,7 +95,7 @@ def _file_faults(check: Check, member: MemberState, paths: list[str]) -> Iterato
 
 def _ca_faults(member: MemberState) -> Iterator[str]:
     for path in (ca_path(member, port) for port in checked_ports(member) if member.tls(port) == "mutual"):
-        if member.host.lacks(path):
+        if is_missing(member, path):
             yield f"{path} is missing"
         elif path in member.host.texts and not cas_in([member.host.texts[path].encode()]):
             yield f"{path} has no readable certificate"

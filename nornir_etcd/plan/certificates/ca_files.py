@@ -9,7 +9,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.expired_ca import cas_in, with_newest_versions
 from nornir_etcd.pki.store_content import StoreContent
-from nornir_etcd.plan.certificates.judgement import ca_path, certificate_path, checked_ports, signing_ca
+from nornir_etcd.plan.certificates.judgement import ca_path, certificate_path, checked_ports, is_missing, signing_ca
 
 
 class CaFile(NamedTuple):
@@ -58,9 +58,9 @@ def _present_or_restored(member: MemberState, state: ClusterState, store: StoreC
         others = [text for text in others if cas_in([text])]
         # If all hosts have another CA, somebody is replacing it. One host alone may just have got a wrong file.
         fitting = next((text for text in others if signing_ca(signing_ca(leaf, text), known)), b"")
-        if member.host.lacks(path) or (path in member.host.texts and not cas_in([present])):
+        if is_missing(member, path) or (path in member.host.texts and not cas_in([present])):
             if content := fitting or next(iter(others), b"") or signing_ca(leaf, known):
-                yield path, CaFile(content, "is absent" if member.host.lacks(path) else "has no readable certificate")
+                yield path, CaFile(content, "is absent" if is_missing(member, path) else "has no readable certificate")
         elif present and fitting and not signing_ca(leaf, present):
             yield path, CaFile(fitting, "is not the CA of this member and of the others")
         else:

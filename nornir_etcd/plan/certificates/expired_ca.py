@@ -159,6 +159,7 @@ def _notes_on_clients(desired: DesiredState, state: ClusterState, store: StoreCo
         if not isinstance(paths := copies.get(member.name, ()), Unknown)
         for path in paths
         if not path.startswith(tuple(map(member.host.real_path, _ca_paths(member))))
+        if member.paths.foreign or not path.startswith(f"{member.paths.etcd}/")
     }
     on_hosts = f"; the hosts also have it in {', '.join(sorted(others))}" if others else ""
     new = store.folder_of(store.trust.signer) / "ca.pem"
@@ -166,26 +167,26 @@ def _notes_on_clients(desired: DesiredState, state: ClusterState, store: StoreCo
 
 
 def plan_restarts(desired: DesiredState, state: ClusterState, store: StoreContent) -> Plan:
-    """Plan to restart the members that still run with a replaced CA file and reject clients, then the API servers."""
+    """Plan to restart the members that still run with a replaced CA file and do not serve, then the API servers."""
     outdated = [member for member in state.on(desired.scope) if has_former_ca(member)]
-    rejecting = [member for member in outdated if _rejects_controller(member)]
-    if not rejecting:
+    locked_out = [member for member in outdated if _is_locked_out(member, state, desired.now)]
+    if not locked_out:
         notes = _peer_ca_notes(outdated, desired.now)
         planned = Plan(_apiserver_waves(desired, state, store), notes=tuple(notes))
     elif state.cluster.managed:
-        diffs = definition_diffs(state, desired.definitions, frozenset(member.name for member in rejecting))
+        diffs = definition_diffs(state, desired.definitions, frozenset(member.name for member in locked_out))
         waves, refusals = plan_starts(state, diffs)
-        refusals += drift_refusals(desired, rejecting)
+        refusals += drift_refusals(desired, locked_out)
         planned = Plan(refusals=tuple(refusals)) if refusals else Plan(tuple(filter(None, waves)), again=True)
-    elif others := [member.name for member in rejecting if not member.deploy_mode.can_start]:
+    elif others := [member.name for member in locked_out if not member.deploy_mode.can_start]:
         problem = f"etcd on {', '.join(others)} still runs with the former CA, and nornir-etcd does not start it"
         return Plan(refusals=(Refusal("ca.not_loaded", state.name, problem, remedy="restart them all together"),))
     else:
-        planned = Plan((steps(rejecting, Action.RESTART_MEMBER, "it still runs with the former CA"),), again=True)
+        planned = Plan((steps(locked_out, Action.RESTART_MEMBER, "it still runs with the former CA"),), again=True)
     if planned.steps and desired.find(Attended) is None:
         return Plan(refusals=(Refusal("ca.not_loaded", state.name, "the former CA is still in use", remedy=RUN_CERTS),))
     hosts = ", ".join(dict.fromkeys(step.host for step in planned.steps))
-    subject = "etcd" if rejecting else "the API server"
+    subject = "etcd" if locked_out else "the API server"
     consent = Consent("certificates", state.name, f"{subject} on {hosts} will restart at once, to read the new CA file")
     return planned._replace(consents=(consent,))
 
@@ -217,6 +218,12 @@ def has_former_ca(member: MemberState) -> bool:
 
 def _rejects_controller(member: MemberState) -> bool:
     return member.endpoint.refusal is not None and member.endpoint.refusal.cause == "tls"
+
+
+def _is_locked_out(member: MemberState, state: ClusterState, now: datetime) -> bool:
+    """Whether a member's former CA keeps it from serving. If it has started after the expiry, it finds no peers."""
+    had_expired = any(_had_expired(member, path, now) for path in _ca_paths(member))
+    return _rejects_controller(member) or (had_expired and member.name not in state.healthy)
 
 
 def _had_expired(member: MemberState, path: str, now: datetime) -> bool:

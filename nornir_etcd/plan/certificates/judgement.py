@@ -114,7 +114,7 @@ def judge(member: MemberState, path: str, needs: Needs, now: datetime, *, served
     if not _is_certificate(on_disk):
         if path in host.texts:
             return [Flaw("files", "has no readable certificate")]
-        return [Flaw("files", "is missing")] if _is_missing(member, path) else []
+        return [Flaw("files", "is missing")] if is_missing(member, path) else []
     key = present_layout(member).pairs.get(path, "")
     public_key = _public_key(host.public_keys.get(key, ""))
     flaws = find_flaws(on_disk, needs, now, public_key=public_key)
@@ -130,7 +130,7 @@ def _key_problem(member: MemberState, path: str, key: str) -> str:
     host = member.host
     if key not in present_layout(member).keys or key not in host.files:
         return ""
-    if _is_missing(member, key):
+    if is_missing(member, key):
         return "is missing"
     if _is_loaded(member, path):
         return ""
@@ -155,7 +155,7 @@ def _is_loaded(member: MemberState, path: str) -> bool:
     return any(isinstance(pem, bytes) and _is_certificate(pem) and describe(pem) == on_disk for pem in served)
 
 
-def _is_missing(member: MemberState, path: str) -> bool:
+def is_missing(member: MemberState, path: str) -> bool:
     """Whether it is certain that a path is absent, or is a link that leads nowhere."""
     file = member.host.files.get(path)
     return file is not None and (file.kind == "absent" or (file.kind == "link" and not file.owner))
