@@ -5,12 +5,12 @@ from __future__ import annotations
 from datetime import datetime, timedelta, timezone
 from typing import TYPE_CHECKING
 
+import pytest
 import yaml
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from nornir_etcd import load_workspace
 from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from nornir_etcd.lab.clusters.site import Site
@@ -75,8 +75,9 @@ class AnyCluster:
             self.vary(**STEADY)
         if not self.is_pod:
             self.vary(etcd_programs=str(programs(DEFAULT_VERSION, folder / "programs")))
-        with load_workspace(self.workspace.directory) as nr:
-            (cluster,), _ = clusters_in(nr.inventory)
+        with pytest.MonkeyPatch.context() as patch:
+            patch.chdir(self.workspace.directory)
+            (cluster,), _ = clusters_in(self.workspace.nornir().inventory)
         self.paths = {member.name: layout(member.settings) for member in cluster.members}
         self.store = self.workspace.directory / "certs" / cluster.name
 
