@@ -68,6 +68,7 @@ def _certificates() -> list[Row]:
             BY_YOU,
         ),
         (POD.apiserver_certificate, paths.CERTIFICATE_MODE, apiserver, unless_used),
+        (POD.former_cas[0], paths.CERTIFICATE_MODE, "A CA file that had expired or was wrong.", BY_YOU),
         (POD.apiserver_key, paths.KEY_MODE, "Its private key.", unless_used),
         (
             f"{POD.etcd}{paths.REMOVED_INFIX}TIME",

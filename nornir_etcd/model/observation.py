@@ -14,6 +14,7 @@ from nornir_etcd.etcd.answers import Alarm, HashKv, MemberInfo, MemberList, Memb
 from nornir_etcd.exceptions import RemoteError
 from nornir_etcd.model.denial import Denial
 from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.start import LastStart
 from nornir_etcd.model.stuck import ProcessView
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 
@@ -25,7 +26,6 @@ if TYPE_CHECKING:
     from nornir_etcd.model.apiserver import ApiServer
     from nornir_etcd.model.exposure import Exposure, ExposureTarget
     from nornir_etcd.model.machine import Boot, OtherEtcd
-    from nornir_etcd.model.start import LastStart
 
 
 MAX_CLOCK_OFFSET_SECONDS = 1.0
@@ -268,6 +268,12 @@ class HostObservation:
     def container(self) -> Container | None:
         """The newest etcd container, or None if there is none or it is unknown."""
         return self.containers[0] if not isinstance(self.containers, Unknown) and self.containers else None
+
+    @property
+    def pid(self) -> int:
+        """The ID of the member's process; 0 if it has none, or that is not known."""
+        process = self.process or self.last_start
+        return process.pid if isinstance(process, (Process, LastStart)) else 0
 
     @property
     def has_crashed(self) -> bool:

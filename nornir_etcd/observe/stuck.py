@@ -18,7 +18,7 @@ def silent_processes(observation: ClusterObservation) -> list[str]:
     """Return the hosts whose etcd runs, and neither serves a read nor refuses it."""
     endpoints = observation.endpoints
     silent = [name for name, endpoint in endpoints.items() if not is_healthy(endpoint) and endpoint.refusal is None]
-    return [name for name in silent if observation.hosts[name].process is not None]
+    return [name for name in silent if observation.hosts[name].pid]
 
 
 def observe_processes(nr: Nornir, state: ClusterState) -> dict[str, Maybe[ProcessView]]:
@@ -28,8 +28,7 @@ def observe_processes(nr: Nornir, state: ClusterState) -> dict[str, Maybe[Proces
 
 def _read_process(task: Task, state: ClusterState) -> Maybe[ProcessView]:
     member = state.member(task.host.name)
-    pid = member.host.process.pid if member.host.process else 0
-    script = load_scripts("observe/stuck.sh", pid=pid, port=member.client_port)
+    script = load_scripts("observe/stuck.sh", pid=member.host.pid, port=member.client_port)
     deadline = member.settings.etcd_host_timeout
     config = task.nornir.config
     done = read_or_unknown(lambda: run_script(task.host, config, script, deadline=deadline, purpose="inspect etcd"))

@@ -71,7 +71,7 @@ def advised(run: Run, typed: Sequence[str]) -> tuple[str, str, str] | None:
     for one in (*run.cluster["refused"], *problems(run)):
         commands = [pair for pair in re.findall(COMMAND, one["remedy"]) if pair[0] or pair[1].startswith("nornir-etcd")]
         if not commands or one["remedy"].startswith("1. "):
-            raise NeedsPerson(f"{one['code']}: {one['remedy']}")
+            raise NeedsPerson(f"{one['code']}: {one['remedy']}\n{typed}\n{run.out}")
         host, command = next((pair for pair in commands if pair[1] not in typed), commands[-1])
         return one["remedy"], host, command
     return None

@@ -210,7 +210,7 @@ def unit_is_disabled(cluster):
 @fault("manifests.leftover", kinds=PODS)
 def copy_of_the_manifest_is_left(cluster):
     definition = cluster.paths[NODE].definition
-    cluster.run(NODE, f"cp {definition} {definition}.bak")
+    cluster.run(NODE, f"sed 's/^/# /' {definition} >{definition}.bak")
 
 
 @fault("flags.unequal")

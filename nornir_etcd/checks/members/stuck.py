@@ -46,7 +46,7 @@ def _check_process(check: Check, member: MemberState) -> Finding:
 
 
 def _blocked(member: MemberState, view: ProcessView) -> Fault | None:
-    pid = member.host.process.pid if member.host.process else 0
+    pid = member.host.pid
     if view.is_frozen or any(re.search("refrigerator|freezer", thread.function) for thread in view.threads):
         return Fault("etcd's cgroup is frozen", "find the tool that has paused it, and resume it with that tool")
     if any(thread.state == "T" for thread in view.threads):
