@@ -77,6 +77,7 @@ ELSEWHERE = {
     ("how-to/schedule.md", "With cron"): "test_docs_schedule.py",
     ("how-to/schedule.md", "Every night"): "test_docs_schedule.py",
     ("incidents/expired-certificates.md", ""): "test_certs_life.py",
+    ("incidents/expired-certificates.md", "The CA has expired"): "../faults/test_remedies.py",
     ("incidents/slow.md", "Move the data to its own disk"): "test_own_disk.py",
     ("incidents/undelete.md", ""): "../kubernetes/test_undelete.py",
     ("incidents/undelete.md", "Single objects, and files"): "../kubernetes/test_undelete.py",

@@ -81,7 +81,7 @@ def plan_existing(
             due[name] = reason
             consents += [consent._replace(subject=state.name)] if consent else []
     renewed = [certificate for certificate in certificates if certificate.name in due]
-    if refusal := _signing_refusal(renewed, state, store) or _link_refusal(renewed, state, store):
+    if refusal := _signing_refusal(renewed, state, store) or _link_refusal(certificates, due, state, store):
         # A change that needs no certificates is still possible.
         if required or any(is_new(certificate.copies[0].member) for certificate in renewed):
             return CertificatePlan(refusals=(refusal,), notes=tuple(notes))
@@ -134,9 +134,12 @@ def _other_issuer_consent(
     return Consent("certificates", "", text, remedy=remedy)
 
 
-def _link_refusal(due: Sequence[ExistingCertificate], state: ClusterState, store: StoreContent) -> Refusal | None:
+def _link_refusal(
+    certificates: Sequence[ExistingCertificate], due: Container[str], state: ClusterState, store: StoreContent
+) -> Refusal | None:
     """Return a refusal if a file to replace is a link that is not root's. Its owner could make it lead to any file."""
-    paths = [(copy.member, path) for leaf in due for copy in leaf.copies for path in (copy.path, copy.key)]
+    copies = [copy for leaf in certificates for copy in leaf.copies if leaf.name in due or leaf.stale_reason(copy)]
+    paths = [(copy.member, path) for copy in copies for path in (copy.path, copy.key)]
     paths += [(member, path) for member in state.members for path in expected_ca_files(member, state, store)]
     links = [(member, path) for member, path in paths if is_unsafe_link(member, path)]
     if not links:
