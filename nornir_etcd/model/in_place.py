@@ -131,7 +131,7 @@ def _readdressed_definition(member: MemberState) -> str:
 
 
 def with_urls(text: str, flags: Mapping[str, str], member: MemberState) -> str:
-    """Return a member's definition with new values for flags that list URLs.
+    """Return a member's definition with new values for its name, or for flags that list URLs.
 
     Raises:
         Uneditable: the definition cannot be edited.

@@ -78,9 +78,8 @@ def joining_definition(member: MemberState, members: Iterable[MemberState], star
                 f"its files cannot be copied from those of {sibling.name}: {sibling.written_flags.reason}", JOIN_REMEDY
             )
             raise Uneditable(member.name, fault)
-        text = with_urls(
-            definition_from_sibling(sibling, member), joining_urls(url_flags(sibling.definition), member), member
-        )
+        own = {**joining_urls(url_flags(sibling.definition), member), "name": member.etcd_name}
+        text = with_urls(definition_from_sibling(sibling, member), own, member)
         text = re.sub(_READYZ_STARTUP_PROBE, r"\g<1>/livez", text)
     text = with_urls(text, metrics_flag(member, text, url_flags(text)), member)
     return text if start is None else with_first_start(text, member, start)

@@ -19,7 +19,11 @@ COMMAND = r"(?:on (\S+), run )?`([^`]+)`"
 """A command in a remedy, and the host that it is for; without a host it is one of ours, typed in the workspace."""
 SETTING = r"(?:set (\w+) to (\S+)|raise (\w+)) in the inventory"
 """A variable with its new value, or one to raise, which is doubled."""
-CONFIRMED = {"restore": ["--confirm", "example"], "recover": ["--confirm", "example"]}
+CONFIRMED = {
+    "restore": ["--confirm", "example"],
+    "recover": ["--confirm", "example"],
+    "rotate-ca": ["--clients-trust-new", "--clients-use-new"],
+}
 """The answer to the question that a command asks on a terminal."""
 ANSWERS = {"confirm.certificates": "--yes", "confirm.repair": "--yes", "confirm.no_margin": "--accept-no-margin"}
 """The option that answers another question on a terminal, by the code of the refusal without one."""
@@ -69,7 +73,9 @@ def advised(run: Run, typed: Sequence[str]) -> tuple[str, str, str] | None:
         NeedsPerson: the remedy has no command.
     """
     for one in (*run.cluster["refused"], *problems(run)):
-        commands = [pair for pair in re.findall(COMMAND, one["remedy"]) if pair[0] or pair[1].startswith("nornir-etcd")]
+        subject = one.get("subject") or one["host"]
+        remedy = re.sub(r"run (`[^`]+`) on the host", rf"on {subject}, run \1", one["remedy"])
+        commands = [pair for pair in re.findall(COMMAND, remedy) if pair[0] or pair[1].startswith("nornir-etcd")]
         if not commands or one["remedy"].startswith("1. "):
             raise NeedsPerson(f"{one['code']}: {one['remedy']}\n{typed}\n{run.out}")
         host, command = next((pair for pair in commands if pair[1] not in typed), commands[-1])
@@ -106,7 +112,7 @@ def follow(workspace: Workspace, run: Run) -> list[str]:
 def _type(workspace: Workspace, command: str) -> Run:
     """Run one of our commands, and answer its questions with yes."""
     _, *words = shlex.split(command)
-    words += CONFIRMED.get(words[0], ())
+    words += [answer for word in words[:2] for answer in CONFIRMED.get(word, ())]
     words = [_cluster_name(workspace) if word == "example" else word for word in words]
     run = workspace.run(*words)
     codes = {refusal["code"] for refusal in run.cluster["refused"]} if run.report else set()

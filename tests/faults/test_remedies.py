@@ -13,6 +13,7 @@ from cryptography import x509
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from nornir_etcd.pki.authority import make_authority
+from nornir_etcd.pki.certificate import describe
 from tests.contract.releases import newer_patch
 from tests.faults.advice import NeedsPerson, follow, problems
 from tests.faults.any_cluster import KINDS, AnyCluster, key_pem, new_key, signed
@@ -315,5 +316,7 @@ def test_the_advice_removes_a_fault(
     print(run.out, follow(cluster.workspace, run))  # noqa: T201 - it shows with `pytest -rP`
     for node in NODES:
         assert cluster.run(node, f"{cluster.etcdctl(node)} get kept --print-value-only") == "value\n"
+    served = describe(cluster.read(NODE, cluster.paths[NODE].certificate))
+    assert kind == "kubespray" or not served.is_valid_for(hosts_with_systemd.node("node-1").address)
     if name != "member_has_another_release":
         REPAIRED[kind] = cluster

@@ -145,6 +145,25 @@ def test_only_hosts_with_updates_or_a_due_reboot_get_a_turn(systemd_lab: Lab, tm
     assert script(workspace, "patch").cluster["outcome"] == "unchanged"
 
 
+def test_a_new_kernel_or_the_answer_of_dnf_makes_a_reboot_due(apt: Apt) -> None:
+    def is_due() -> bool:
+        return apt.lab.run(apt.node, PATCH["REBOOT_DUE"], check=False).returncode == 0
+
+    assert not is_due()
+    apt.run("mkdir -p /boot && mount -t tmpfs tmpfs /boot")
+    try:
+        apt.run("touch /boot/config-6.1.0-99; sleep 1")
+        assert not is_due()
+        apt.run("touch -d 2020-01-01 /boot/vmlinuz-6.1.0-99")  # A package gives its files the time of its build.
+        assert is_due()
+    finally:
+        apt.run("umount /boot")
+    for answer, expected in (("Reboot is required to fully utilize these updates.", True), ("Error: no cache", False)):
+        apt.lab.node(apt.node).write("/usr/local/bin/needs-restarting", f"#!/bin/sh\necho '{answer}'; exit 1\n", 0o755)
+        assert is_due() == expected
+    apt.run("rm /usr/local/bin/needs-restarting")
+
+
 def test_the_copy_in_the_manual_installs_a_kernel_and_answers_prompts(systemd_lab: Lab, tmp_path: Path) -> None:
     workspace = services(systemd_lab, tmp_path)
     apt = Apt(systemd_lab, "node-1")

@@ -56,7 +56,7 @@ def existing_certificates(state: ClusterState, store: StoreContent) -> list[Exis
             if path not in unused and _is_renewed_here(copy, store):
                 copies[_name_in_store(path, member, state)].append(copy)
     new = list(_add_new_hosts(state, store, copies))
-    return [_certificate_from_copies(name, its_copies, store) for name, its_copies in copies.items()] + new
+    return [_certificate_from_copies(name, its_copies, state, store) for name, its_copies in copies.items()] + new
 
 
 def client_certificates(member: MemberState, state: ClusterState) -> list[str]:
@@ -87,13 +87,24 @@ def _is_renewed_here(copy: CertificateCopy, store: StoreContent) -> bool:
     return copy.is_served and is_read and not is_new(member) and bool(_expected_ca(copy, store))
 
 
-def _certificate_from_copies(name: str, copies: Sequence[CertificateCopy], store: StoreContent) -> ExistingCertificate:
+def _certificate_from_copies(
+    name: str, copies: Sequence[CertificateCopy], state: ClusterState, store: StoreContent
+) -> ExistingCertificate:
     signed = [copy for copy in copies if _signing_ca(copy)] or [copy for copy in copies if copy.info]
     newest = max(signed, key=lambda copy: describe(copy.pem).not_before, default=copies[0])
     ca = _signing_ca(newest) or _expected_ca(newest, store)
     pair = store.leaves.get(name)
     certificate = ExistingCertificate(name, tuple(copies), newest, ca, store.trusted_with_issuers, pair)
-    return certificate._replace(replacements=lost_addresses(certificate.owner_copy.member))
+    member = certificate.owner_copy.member
+    return certificate._replace(replacements=lost_addresses(member) or _names_of_other(certificate, state))
+
+
+def _names_of_other(certificate: ExistingCertificate, state: ClusterState) -> dict[str, str]:
+    """If a member serves the certificate of one other member, map that one's names to its own. They must not stay."""
+    copy = certificate.owner_copy
+    info = certificate.template.info
+    named = [member for member in state.members if info and copy.is_served and info.is_valid_for(member.address)]
+    return sibling_names(named[0], copy.member) if len(named) == 1 else {}
 
 
 def _add_new_hosts(

@@ -113,6 +113,18 @@ def test_each_write_counts_once_whichever_lines_it_has(script: Script) -> None:
     assert writes == [("/a", 1, 100), ("/a", 1, 100), ("/b", 1, 7), ("/c", 1, 0)]
 
 
+def test_requests_with_the_braces_of_3_7_are_read(script: Script) -> None:
+    deletion = 'header:{ID:3}  delete_range:{key:"/c{d}"}'
+    txn = 'header:<ID:4> txn:<compare:<target:MOD  key:"/l"> success:<request_delete_range:{key:"/e"}> failure:<>>'
+    page = r'key:"/registry/pods/p\x00"  range_end:"/registry/pods0"  limit:500'
+    grant = 'header:{ID:5} auth_role_grant_permission:{name:"r" perm:{key:"secret"}}'
+    lines = [applied(1, deletion), applied(2, txn), applied(3, page, LARGE), applied(4, r'key:"/k\x07"', LARGE)]
+    digest = script.read([*lines, applied(5, grant)])
+    assert [row.key for row in rows(digest, "slow_write")] == ["/c{d}", "/e"]
+    assert [row.key for row in rows(digest, "large_read")] == ["/registry/pods/", r"/k\x07"]
+    assert "secret" not in str(digest)
+
+
 def test_both_loggers_yield_the_same_events(script: Script) -> None:
     structured = [
         zap(1, "starting etcd server", hours=8),

@@ -108,3 +108,12 @@ def test_a_budget_is_only_blamed_if_it_blocks() -> None:
     assert why_not_drained([POD], [generous], "denied")[0] == Mentions(str(POD), "denied", without=[BUDGET.name])
     leaving = POD._replace(is_terminating=True)
     assert why_not_drained([leaving], [BUDGET], "")[0] == Mentions(str(POD), without=[BUDGET.name])
+
+
+@pytest.mark.parametrize(("version", "is_evicted"), [("apps/v1", False), ("apps.kruise.io/v1alpha1", True)])
+def test_only_a_daemon_set_of_kubernetes_keeps_its_pods(version: str, is_evicted: bool) -> None:
+    answer = recorded("pods")
+    answer["items"][0]["metadata"]["ownerReferences"] = [
+        {"apiVersion": version, "kind": "DaemonSet", "controller": True}
+    ]
+    assert bool(pods_to_evict(parse_pods(answer))) == is_evicted
