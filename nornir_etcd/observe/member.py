@@ -28,6 +28,7 @@ from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.denial import Denial
 from nornir_etcd.model.observation import EndpointObservation
 from nornir_etcd.observe.examination import examine
+from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.ssh.tunnel import existing_tunnel
 from nornir_etcd.unknown import Maybe, Unknown, read_or_unknown
 from nornir_etcd.util.threads import ThreadPool
@@ -125,13 +126,16 @@ def _check_port(route: Route, name: Port, seconds: float) -> tuple[Maybe[bool], 
     if port is None:
         return NO_PEER_PORT, NO_PEER_PORT
     is_open, connection = _dial(route, port, seconds)
+    if is_open is False and name == "peer" and is_loopback(route.address) and route.address != route.member.address:
+        # The route leads to the advertised client URL. Peers are served at the member's address all the same.
+        is_open, connection = _dial(route, port, seconds, route.member.address)
     return is_open, connection if isinstance(connection, Unknown) else _read_certificate(route, name, port, connection)
 
 
-def _dial(route: Route, port: int, seconds: float) -> tuple[Maybe[bool], Maybe[socket.socket]]:
+def _dial(route: Route, port: int, seconds: float, address: str = "") -> tuple[Maybe[bool], Maybe[socket.socket]]:
     """Return whether a port is open, and the connection to it."""
     try:
-        return True, route.dial(route.address, port, seconds)
+        return True, route.dial(address or route.address, port, seconds)
     except ConnectionRefusedError:
         return False, Unknown(f"port {port} refuses connections")
     except NornirEtcdError as error:

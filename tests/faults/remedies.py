@@ -5,6 +5,7 @@ from __future__ import annotations
 CERTS = "lab/test_certs_life.py"
 FINDINGS = "faults/test_findings.py"
 ADVICE = "faults/test_advice.py"
+REMEDIES = "faults/test_remedies.py::test_the_advice_removes_a_fault"
 TYPED = {
     "backup.age": f"{ADVICE}::test_a_backup_that_is_due_is_made_by_the_command_that_is_named",
     "backup.proven": "lab/test_timers.py::test_a_damaged_backup_stays_critical_until_a_newer_one_passes",
@@ -16,6 +17,8 @@ TYPED = {
     "cert.chain": f"{FINDINGS}::test_a_certificate_of_a_foreign_ca",
     "cert.controller": f"{CERTS}::test_every_certificate_is_renewed_under_load_and_no_member_restarted",
     "cert.expiring": f"{FINDINGS}::test_a_certificate_that_has_expired",
+    "cert.files": REMEDIES,
+    "member.stuck": REMEDIES,
     "cert.placed": f"{FINDINGS}::test_a_certificate_that_soon_expires",
     "cert.sans": f"{FINDINGS}::test_a_certificate_of_another_member",
     "cert.shared": f"{FINDINGS}::test_a_certificate_of_another_member",
@@ -107,4 +110,16 @@ BY_HAND = {
 }
 """Why no command of this program is the whole remedy of a finding."""
 
-IN_EVERY_KIND: set[str] = set()
+IN_ONE_KIND = {
+    **dict.fromkeys(("backup.age", "backup.proven", "backup.line"), "backups are taken through etcd's API"),
+    **dict.fromkeys(("cluster.alarm", "member.db.fragmentation"), "test_maintain_offline.py has the other kinds"),
+    **dict.fromkeys(("ca.rotation", "cert.placed", "manifest.drift"), "it is only reported for our own clusters"),
+    "ca.shared": "in another tool's cluster, people give etcd its own CA",
+    "cluster.hash": "its remedy is that of damaged data",
+    "cluster.split": "its remedy is that of lost data",
+    "cluster.unfinished": "tests/steps/walk.py follows it",
+    "container.image": "in another tool's cluster, the running image is the expected one",
+    "member.unstarted": "its remedy is that of a member that is stopped",
+    "member.version": "it comes with version.skew",
+}
+"""Why test_remedies.py does not make a finding of TYPED in each kind of cluster. It makes all others."""

@@ -18,7 +18,6 @@ from tests.contract.releases import newer_patch
 from tests.faults.advice import NeedsPerson, follow, problems
 from tests.faults.any_cluster import KINDS, AnyCluster, key_pem, new_key, signed
 from tests.faults.faults import NODES
-from tests.faults.remedies import IN_EVERY_KIND
 from tests.lab.conftest import fresh
 
 if TYPE_CHECKING:
@@ -220,7 +219,7 @@ def flag_was_changed_on_one_host(cluster):
     cluster.until(NODE, "get x")
 
 
-@fault("member.client_urls")
+@fault("member.client_urls", others="set --advertise-client-urls")
 def client_url_is_on_loopback(cluster):
     cluster.edit(NODE, r's#(advertise.client.urls=)[^ "]*#\1https://127.0.0.1:2379#I')
     cluster.until(NODE, "get x")
@@ -242,7 +241,6 @@ def member_was_removed(cluster):
 def data_is_lost(cluster):
     cluster.stop(NODE)
     cluster.run(NODE, f"rm -r {cluster.paths[NODE].guard}")
-    cluster.start(NODE)
 
 
 @fault("container.down")
@@ -285,13 +283,17 @@ def ca_has_expired_and_its_key_is_lost(cluster):
     (cluster.ca_folder / "ca-key.pem").unlink()
 
 
+@fault("cert.expiring", **dict.fromkeys(KINDS, "there"))
+def certificate_is_due_and_the_key_of_the_ca_is_lost(cluster):
+    certificate_has_a_short_life(cluster)
+    (cluster.ca_folder / "ca-key.pem").unlink()
+    for path in cluster.store.glob("members/*"):
+        path.unlink()
+
+
 CASES = [(kind, name) for kind in KINDS for name, fault in FAULTS.items() if kind in fault.kinds]
 REPAIRED: dict[str, AnyCluster] = {}
 """The cluster that the last test has left healthy, by its kind."""
-
-
-def test_each_finding_whose_remedy_depends_on_the_kind_of_cluster_is_raised() -> None:
-    assert {code for fault in FAULTS.values() for code in fault.codes} == IN_EVERY_KIND
 
 
 @pytest.mark.parametrize(("kind", "name"), CASES)

@@ -11,7 +11,8 @@ import pytest
 
 import nornir_etcd
 from nornir_etcd.checks import KINDS
-from tests.faults.remedies import BY_HAND, TYPED
+from tests.faults.remedies import BY_HAND, IN_ONE_KIND, TYPED
+from tests.faults.test_remedies import FAULTS
 from tests.unit.advice import OWN, unknown_words
 
 if TYPE_CHECKING:
@@ -66,6 +67,10 @@ def test_each_finding_has_a_remedy_that_a_test_types_or_a_reason_why_people_are_
     codes = {kind.code for kind in KINDS if kind.worst != "advice" and not kind.code.startswith("preflight.")}
     assert codes == {*TYPED, *BY_HAND}
     assert not TYPED.keys() & BY_HAND.keys()
+
+
+def test_each_typed_remedy_is_tried_in_every_kind_of_cluster_or_has_a_reason() -> None:
+    assert {code for fault in FAULTS.values() for code in fault.codes} == TYPED.keys() - IN_ONE_KIND.keys()
 
 
 @pytest.mark.parametrize("test", sorted(set(TYPED.values())))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING
 
@@ -11,6 +11,7 @@ from nornir_etcd.checks.kinds import HOST, Check, Checks, ClusterState, Finding,
 from nornir_etcd.checks.members.membership import MEMBERS
 from nornir_etcd.etcd.flags import is_on
 from nornir_etcd.model.definition import image_of, trusted_ca
+from nornir_etcd.model.in_place import FLAGS
 from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.paths import CERTIFICATE_MODE, DIRECTORY_MODE
 from nornir_etcd.plan.deployment.ansible_role import is_deployed_by_role
@@ -160,13 +161,21 @@ def _check_flags(check: Check) -> Finding:
         elif len({image_of(member.definition or "") for member in check.state.on(readable)}) > 1:
             remedy = "run `nornir-etcd upgrade` first: the flags differ between releases"
         else:
-            remedy = "set them once, in the members' group, and run `nornir-etcd deploy`"
+            settings = " and ".join(_usual_setting(name, readable) for name in unequal)
+            remedy = f"set {settings} in the inventory, for the members' group only, and run `nornir-etcd deploy`"
         differences = "; ".join(f"{name}: {values}" for name, values in unequal.items())
         return check.warning(f"flags that all members must share differ: {differences}", remedy, **unequal)
     if unread := {name: flags.reason for name, flags in flags_by_member.items() if isinstance(flags, Unknown)}:
         reasons = "; ".join(dict.fromkeys(unread.values()))
         return check.unknown(f"the flags of {', '.join(unread)} are not known: {reasons}")
     return check.ok("the flags that all members must share are the same on all")
+
+
+def _usual_setting(flag: str, flags: Mapping[str, Mapping[str, str]]) -> str:
+    """Return the variable of a flag, with the value that most members have."""
+    ((value, _),) = Counter(values[flag] for values in flags.values() if flag in values).most_common(1)
+    variable = next((name for name, its_flag in FLAGS.items() if its_flag == flag), "")
+    return f"{variable} to {value}" if variable else f"the flag for {flag} to {value} in etcd_extra_args"
 
 
 def _shared_flags(member: MemberState) -> Maybe[dict[str, str]]:

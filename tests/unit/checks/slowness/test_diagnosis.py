@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nornir_etcd.checks.slowness.ranking import POSSIBLE_CAUSES
-from nornir_etcd.etcd.counters import Counters, Gauges
+from nornir_etcd.etcd.counters import Counters, Gauges, parse_counters
 from nornir_etcd.model.activity.host import HostInterval, ProcessActivity
 from nornir_etcd.model.activity.log import EventKind, LogEvents
 from nornir_etcd.model.activity.member import TimedRequest, WrittenKey
@@ -227,3 +227,21 @@ def test_any_figures_give_one_line_that_agrees_with_the_findings(own: Changes, s
     findings, diagnosis = diagnosed(own, everyone=shared)
     assert (diagnosis.verdict == "not_slow") == (not findings)
     assert diagnosis.summary == (findings[0].message if findings else Mentions("not slow"))
+
+
+def test_streamed_lists_are_found_and_never_ruled_out_although_the_log_has_none() -> None:
+    ((code, message),) = causes({"streamed_reads": 2, "cpu_seconds": 0.9, "read": 0.5})
+    assert (code, message) == ("slow.reads", Mentions("master-2", "streamed 40 lists"))
+    _, calm = diagnosed({"streamed_reads": 1, "during": [1]})
+    assert "expensive reads" in set(diagnosed()[1].ruled_out) - set(calm.ruled_out)
+    assert calm.unread == [Mentions("master-2", "RangeStream")]
+
+
+def test_calls_of_range_stream_are_not_counted_as_snapshots() -> None:
+    lines = [b"etcd_disk_wal_fsync_duration_seconds_count 1"]
+    for method, count in ((b"RangeStream", 7), (b"Snapshot", 2), (b"Range", 90)):
+        lines += [
+            b'grpc_server_%s_total{grpc_method="%s"} %d' % (kind, method, count) for kind in (b"started", b"handled")
+        ]
+    counters, _ = parse_counters(b"\n".join(lines))
+    assert (counters.streamed_reads, counters.snapshots_started, counters.snapshots_ended) == (7, 2, 2)
