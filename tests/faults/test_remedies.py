@@ -257,8 +257,9 @@ def two_members_are_stopped(cluster):
     cluster.stop(NODE)
 
 
-@fault("cluster.quorum")
+@fault()
 def two_members_have_lost_their_data(cluster):
+    """With kubeadm's flags, the first member then begins a new cluster of its own."""
     two_members_are_stopped(cluster)
     for node in ("node-1", NODE):
         cluster.run(node, f"rm -r {cluster.paths[node].guard}")

@@ -64,7 +64,7 @@ def _mark_apiserver(task: Task, work: StepWork) -> Result:
     Action.UNMARK_APISERVER,
     needs="the API server's endpoints are updated, or are to stay as they are",
     proof="the file was removed",
-    undo="none needed: `members apply --update-apiserver` updates endpoints without it",
+    undo="none needed: `nornir-etcd members apply --update-apiserver` updates endpoints without it",
 )
 def _unmark_apiserver(task: Task, work: StepWork) -> Result:
     """Remove the file that `mark-apiserver` has created."""

@@ -15,7 +15,8 @@ from nornir_etcd.plan.hashes import (
     hash_disagreement,
     is_left_out,
 )
-from nornir_etcd.plan.members.data_directory import data_refusals, rejoin_remedy
+from nornir_etcd.plan.members.data_directory import data_refusals, lacks_log, rejoin_remedy
+from nornir_etcd.plan.members.lost_quorum import quorum_remedy
 from nornir_etcd.report.figures import duration, moment
 from nornir_etcd.unknown import Unknown
 
@@ -47,7 +48,8 @@ def _check_data(check: Check, member: MemberState) -> Finding:
     data = check.require(member.host.error or member.host.data)
     check = check.showing(directory=member.settings.etcd_data_dir, state=data.state)
     if fault := next(data_refusals(member, check.state), None):
-        return check.critical(fault.reason, fault.remedy)
+        has_lost_quorum = lacks_log(data) and check.state.member_list is None
+        return check.critical(fault.reason, quorum_remedy(check.state) if has_lost_quorum else fault.remedy)
     if data.state != "member":
         message = "the member is prepared for its first start" if member.has_definition else "nothing is deployed"
         return check.critical(f"there is no data: {message}", "run `nornir-etcd deploy`")
