@@ -35,8 +35,8 @@ clients() {
     echo "files $(find "$proc/fd" -mindepth 1 -maxdepth 1 | wc -l)"
     ss -Hltn "sport = :$port" | awk '{ waiting += $2 } END { if (NR) print "waiting", waiting }'
     clients
-    cgroup=/sys/fs/cgroup$(sed -n 's/^0:://p' "$proc/cgroup")
-    ! grep -qx 'frozen 1' "$cgroup/cgroup.events" || echo frozen
+    events=$(sed -n 's/^0:://p' "$proc/cgroup")/cgroup.events
+    ! grep -qx 'frozen 1' "/sys/fs/cgroup$events" "/sys/fs/cgroup/unified$events" || echo frozen
     # A thread is only stuck if it has not run between two looks.
     before=$(threads)
     [ -z "$before" ] || { sleep 1; threads | grep -Fx -e "$before"; }

@@ -97,12 +97,16 @@ def follow(workspace: Workspace, run: Run) -> list[str]:
         assert len(typed) < MOST, "\n".join([f"more than {typed}", *shown])
         assert is_changed or typed[-1:] != [command], "\n".join([f"`{command}` advises itself", *shown])
         typed.append(command)
-        if host:
-            workspace.lab.run(host, command, timeout=60)
-        else:
-            run = _type(workspace, command)
+        if host:  # The same command on several hosts counts once.
+            texts = " ".join(one["remedy"] for one in run.cluster["refused"])
+            for each in {host, *(name for name, other in re.findall(COMMAND, texts) if name and other == command)}:
+                workspace.lab.run(each, command, timeout=60)
+        is_repeated = bool(host and run.cluster["refused"] and typed[1:])
+        typed += typed[-2:-1] if is_repeated else []
+        if is_repeated or not host:
+            run = _type(workspace, typed[-1])
             shown.append(run.out + run.err)
-        if host or not run.report or not run.cluster["refused"]:
+        if (host and not is_repeated) or not run.report or not run.cluster["refused"]:
             run = workspace.run("verify")
             shown.append(run.out)
     assert all(member["healthy"] for member in run.cluster["members"]), run.out

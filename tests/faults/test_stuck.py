@@ -2,22 +2,25 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
 
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
+from nornir_etcd.lab.clusters.hand_made import CLIENT
 from tests.contract.releases import programs
 from tests.faults.advice import follow, problems
 from tests.faults.faults import Faults, wait_for
 from tests.lab.in_place import adopted, vary_group
 from tests.lab.membership import members, voters, want
+from tests.lab.slowness.cgroups import IS_V2, own_cgroup, setting
+from tests.lab.test_own_disk import DISK, hosts  # noqa: F401 - a fixture
 from tests.lab.workspace import Workspace
 from tests.mentions import Mentions
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     from nornir_etcd.lab import Lab
 
 pytestmark = pytest.mark.lab
@@ -43,11 +46,11 @@ time.sleep(300)
 """
 
 
-def restarted(lab: Lab, tmp_path: Path, setting: str) -> Workspace:
-    """Return the workspace of a single member that runs with a further setting in its unit."""
+def with_setting(lab: Lab, tmp_path: Path, line: str) -> Workspace:
+    """Return the workspace of a single member, whose unit gets a further setting for its next start."""
     workspace = adopted(lab, "systemd", tmp_path, size=1)
     vary_group(workspace, etcd_timeout=2)
-    lab.run(NODE, f"sed -i '/^LimitNOFILE/d; s,^\\[Service\\],&\\n{setting},' {UNIT}")
+    lab.run(NODE, f"sed -i '/^LimitNOFILE/d; s,^\\[Service\\],&\\n{line},' {UNIT}")
     return workspace
 
 
@@ -59,9 +62,9 @@ def only_problem(workspace: Workspace) -> str:
 
 
 def test_the_client_that_has_used_up_the_open_files_is_named(systemd_lab: Lab, tmp_path: Path) -> None:
-    workspace = restarted(systemd_lab, tmp_path, "LimitNOFILE=256")
+    workspace = with_setting(systemd_lab, tmp_path, "LimitNOFILE=256")
     systemd_lab.run(NODE, "systemctl daemon-reload; systemctl restart etcd")
-    systemd_lab.node("node-1").write("/run/leak.py", LEAK)
+    systemd_lab.node(NODE).write("/run/leak.py", LEAK)
     leak = Faults(systemd_lab).background(NODE, f"python3 /run/leak.py 127.0.0.1 {systemd_lab.node(NODE).address}")
     wait_for((systemd_lab.root(NODE) / "run/leaked").exists, "the client has its connections", 90)
 
@@ -74,7 +77,9 @@ def test_the_client_that_has_used_up_the_open_files_is_named(systemd_lab: Lab, t
 
 
 def test_a_log_that_nothing_reads_is_named(systemd_lab: Lab, tmp_path: Path) -> None:
-    workspace = restarted(systemd_lab, tmp_path, "StandardError=file:/run/log.pipe\\nEnvironment=ETCD_LOG_LEVEL=debug")
+    workspace = with_setting(
+        systemd_lab, tmp_path, "StandardError=file:/run/log.pipe\\nEnvironment=ETCD_LOG_LEVEL=debug"
+    )
     systemd_lab.run(NODE, "mkfifo /run/log.pipe")
     reader = Faults(systemd_lab).background(NODE, "sh -c 'exec cat 0<>/run/log.pipe'")
     systemd_lab.run(NODE, "systemctl daemon-reload; systemctl restart etcd")
@@ -85,30 +90,32 @@ def test_a_log_that_nothing_reads_is_named(systemd_lab: Lab, tmp_path: Path) -> 
     assert problems(workspace.run("verify")) == []
 
 
-def test_a_file_system_that_is_frozen_is_named(systemd_lab: Lab, tmp_path: Path) -> None:
-    workspace = restarted(systemd_lab, tmp_path, "")
-    disk = "truncate -s 400M /var/tmp/disk && mkfs.ext4 -q /var/tmp/disk && mount -o loop /var/tmp/disk /mnt"
-    if systemd_lab.run(NODE, disk, check=False).returncode:
-        pytest.skip("the hosts have no loop devices")
+def test_a_file_system_that_is_frozen_is_named(hosts: Lab, tmp_path: Path) -> None:  # noqa: F811 - the fixture
+    workspace = with_setting(hosts, tmp_path, "")
+    disk = f"mkfs.ext4 -q {DISK} && mv /var/lib/etcd /var/lib/etcd.old && mkdir /var/lib/etcd && mount {DISK} /var/lib/etcd"
+    copy = "cp -a /var/lib/etcd.old/. /var/lib/etcd"
+    hosts.run(NODE, f"systemctl stop etcd && {disk} && {copy} && systemctl daemon-reload && systemctl start etcd")
     try:
-        move = "cp -a /var/lib/etcd/. /mnt && rmdir /mnt/lost+found && mount --move /mnt /var/lib/etcd"
-        systemd_lab.run(NODE, f"systemctl stop etcd && {move} && systemctl daemon-reload && systemctl start etcd")
-        systemd_lab.run(NODE, "fsfreeze -f /var/lib/etcd")
-        files = "--cacert=ca.crt --cert=healthcheck-client.crt --key=healthcheck-client.key"
-        systemd_lab.run(NODE, f"cd /etc/etcd/pki; etcdctl {files} --command-timeout=2s put a b || :")
+        hosts.run(NODE, f"{CLIENT.etcdctl} --command-timeout=30s get a && fsfreeze -f /var/lib/etcd", timeout=60)
+        hosts.run(NODE, f"{CLIENT.etcdctl} --command-timeout=2s put a b || :")
         assert only_problem(workspace) == Mentions("waits for a disk", "/var/lib/etcd/member/")
     finally:
-        systemd_lab.run(NODE, "fsfreeze -u /var/lib/etcd; systemctl stop etcd; umount /var/lib/etcd /mnt", check=False)
+        hosts.run(NODE, "fsfreeze -u /var/lib/etcd; systemctl stop etcd; umount /var/lib/etcd", check=False)
 
 
 def test_a_frozen_cgroup_is_named(systemd_lab: Lab, tmp_path: Path) -> None:
-    workspace = restarted(systemd_lab, tmp_path, "")
-    if systemd_lab.run(NODE, "systemctl daemon-reload; systemctl freeze etcd", check=False).returncode:
-        pytest.skip("the hosts' cgroups have no freezer")
-    try:
+    workspace = with_setting(systemd_lab, tmp_path, "")
+    root = systemd_lab.root(NODE)
+    (pid,) = (int(path.name) for path in Path("/proc").glob("[0-9]*") if _is_etcd_of(path, root))
+    file, value = ("cgroup.freeze", 1) if IS_V2 else ("freezer.state", "FROZEN")
+    with own_cgroup(pid, "freezer") as cgroup, setting(cgroup / file, value):
         assert only_problem(workspace) == Mentions("frozen")
-    finally:
-        systemd_lab.run(NODE, "systemctl thaw etcd")
+
+
+def _is_etcd_of(process: Path, root: Path) -> bool:
+    with suppress(OSError):  # It has ended meanwhile.
+        return (process / "comm").read_text() == "etcd\n" and (process / "root").samefile(root)
+    return False
 
 
 def test_a_folder_that_etcds_user_cannot_enter_is_named_before_any_change(systemd_lab: Lab, tmp_path: Path) -> None:
@@ -127,7 +134,7 @@ def test_a_new_member_that_fails_its_trial_start_does_not_join(fresh_lab: Lab, t
     workspace = Workspace(fresh_lab, tmp_path)
     want(workspace, 1, 2)
     workspace.deployed()
-    workspace.inventory(hosts={"node-3": {"data": {"etcd_extra_args": {"cipher-suites": "TLS_UNKNOWN"}}}})
+    workspace.inventory(hosts={"node-3": {"etcd_extra_args": {"cipher-suites": "TLS_UNKNOWN"}}})
 
     run = workspace.run("members", "apply", "--accept-no-margin")
     (step,) = run.steps("add-learner")

@@ -7,9 +7,12 @@ import sys
 import time
 
 import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
 from nornir_etcd.lab.clusters import kubeadm
 from nornir_etcd.lab.kubernetes import control_plane
+from tests.faults.any_cluster import signed
 from tests.kubernetes.plane import HOSTS, NO_OUTAGE, Plane, eventually
 from tests.lab.adoption import wrong
 from tests.lab.databases import MIB, fragment, sizes
@@ -57,6 +60,28 @@ def test_the_ca_is_replaced_and_the_api_stays_up(plane: Plane) -> None:
         assert former not in plane.lab.run(host, f"cat {plane.flags(host, 'kube-apiserver')['etcd-cafile']}").stdout
     assert wrong(plane.workspace.run("verify", *OWN_CA)) == set()
     assert plane.deploy_pod("after-the-rotation") in HOSTS
+
+
+@pytest.mark.parametrize("plane", [1], indirect=True)
+def test_an_expired_ca_is_signed_again_and_the_api_comes_back(plane: Plane) -> None:
+    lab = plane.lab
+    control_plane.build(lab, version=plane.release, size=1)
+    node = lab.nodes[0]
+    ca = x509.load_pem_x509_certificate((node.root() / f"{PKI[1:]}/etcd/ca.crt").read_bytes())
+    key = load_pem_private_key((node.root() / f"{PKI[1:]}/etcd/ca.key").read_bytes(), None)
+    node.write(f"{PKI}/etcd/ca.crt", signed(ca, ca.public_key(), key, days=(-3650, -1)))
+    before = node.run("pgrep -x etcd; pkill -KILL -x kube-apiserver; pkill -KILL -x etcd").stdout
+    eventually(lambda: node.run("pgrep -x etcd", check=False).stdout not in {"", before}, "etcd runs again")
+    plane.adopt()
+
+    assert plane.workspace.run("nightly").steps("renew-ca") == []
+    assert [refusal["code"] for refusal in plane.workspace.run("certs").cluster["refused"]] == ["confirm.certificates"]
+    run = plane.run("certs", "--yes")
+    assert {"renew-ca", "restart-member"} <= {step["action"] for step in run.cluster["plan"]}, run.out
+    print(run.out)  # noqa: T201 - it shows with `pytest -rP`
+    ready = "kubectl --kubeconfig /etc/kubernetes/admin.conf get --raw /readyz"
+    eventually(lambda: node.run(ready, check=False).stdout == "ok", "the API server is ready")
+    assert plane.run("certs").cluster["outcome"] == "unchanged"
 
 
 def test_members_are_defragmented_and_no_api_server_stops(plane: Plane) -> None:

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from nornir_etcd.exceptions import argument
+from nornir_etcd.model import commands
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import Disk
@@ -121,10 +122,9 @@ def member_refusals(member: MemberState, lost: frozenset[str]) -> Iterator[Refus
         problem = "it answers a read, so the cluster has a quorum"
         yield Refusal("recover.may_serve", member.name, problem, remedy=in_doubt)
     elif not member.has_data and not member.is_surely_down:
-        yield Refusal(
-            "recover.may_serve",
-            member.name,
-            "etcd runs there without its data, so it may still vote",
-            remedy=SEE_VERIFY,
-        )
+        stop = commands.stop_instruction(member) or f"on {member.name}, stop etcd"
+        if member.status is not None:  # It may still have its deleted database open.
+            stop = f"save what it has with `etcdctl snapshot save`; then {stop}"
+        problem = "etcd runs there without its data, so it may still vote"
+        yield Refusal("recover.may_serve", member.name, problem, remedy=f"{stop}; then run the same command again")
     yield from filter(None, (login_refusal(member), runtime_refusal(member)))
