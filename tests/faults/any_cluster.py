@@ -104,7 +104,7 @@ class AnyCluster:
     @property
     def ca_folder(self) -> Path:
         """The controller's folder of the CA that signs."""
-        return next(iter(self.store.glob("authorities/*")), self.store)
+        return max(self.store.glob("authorities/*"), default=self.store)  # The names end with the time.
 
     @property
     def ca_key(self):

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
@@ -16,11 +14,14 @@ from tests.faults.faults import Faults, wait_for
 from tests.lab.in_place import adopted, vary_group
 from tests.lab.membership import members, voters, want
 from tests.lab.slowness.cgroups import IS_V2, own_cgroup, setting
+from tests.lab.slowness.stage import etcd_pid
 from tests.lab.test_own_disk import DISK, hosts  # noqa: F401 - a fixture
 from tests.lab.workspace import Workspace
 from tests.mentions import Mentions
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from nornir_etcd.lab import Lab
 
 pytestmark = pytest.mark.lab
@@ -92,7 +93,7 @@ def test_a_log_that_nothing_reads_is_named(systemd_lab: Lab, tmp_path: Path) -> 
 
 def test_a_file_system_that_is_frozen_is_named(hosts: Lab, tmp_path: Path) -> None:  # noqa: F811 - the fixture
     workspace = with_setting(hosts, tmp_path, "")
-    disk = f"mkfs.ext4 -q {DISK} && mv /var/lib/etcd /var/lib/etcd.old && mkdir /var/lib/etcd && mount {DISK} /var/lib/etcd"
+    disk = f"mkfs.ext4 -q {DISK} && cp -a /var/lib/etcd /var/lib/etcd.old && mount {DISK} /var/lib/etcd"
     copy = "cp -a /var/lib/etcd.old/. /var/lib/etcd"
     hosts.run(NODE, f"systemctl stop etcd && {disk} && {copy} && systemctl daemon-reload && systemctl start etcd")
     try:
@@ -105,17 +106,9 @@ def test_a_file_system_that_is_frozen_is_named(hosts: Lab, tmp_path: Path) -> No
 
 def test_a_frozen_cgroup_is_named(systemd_lab: Lab, tmp_path: Path) -> None:
     workspace = with_setting(systemd_lab, tmp_path, "")
-    root = systemd_lab.root(NODE)
-    (pid,) = (int(path.name) for path in Path("/proc").glob("[0-9]*") if _is_etcd_of(path, root))
     file, value = ("cgroup.freeze", 1) if IS_V2 else ("freezer.state", "FROZEN")
-    with own_cgroup(pid, "freezer") as cgroup, setting(cgroup / file, value):
+    with own_cgroup(etcd_pid(systemd_lab, NODE), "freezer") as cgroup, setting(cgroup / file, value):
         assert only_problem(workspace) == Mentions("frozen")
-
-
-def _is_etcd_of(process: Path, root: Path) -> bool:
-    with suppress(OSError):  # It has ended meanwhile.
-        return (process / "comm").read_text() == "etcd\n" and (process / "root").samefile(root)
-    return False
 
 
 def test_a_folder_that_etcds_user_cannot_enter_is_named_before_any_change(systemd_lab: Lab, tmp_path: Path) -> None:

@@ -50,14 +50,7 @@ class Stage:
 
     def pid(self, name: str) -> int:
         """Return the process ID that a member has on this machine."""
-        cgroup = f"{self.lab.node(name).cgroup}/"
-
-        def pid_if_member(folder: Path) -> int | None:
-            is_member = (folder / "comm").read_bytes() == b"etcd\n" and cgroup in (folder / "cgroup").read_text()
-            return int(folder.name) if is_member else None
-
-        (pid,) = filter(None, proc.read_each(pid_if_member, proc.folders()))
-        return pid
+        return etcd_pid(self.lab, name)
 
     def peers(self, name: str) -> list[str]:
         return [peer for peer in self.names if peer != name]
@@ -162,3 +155,15 @@ def _stop_member(workspace: Workspace, name: str) -> None:
         workspace.await_stop(name)
     elif workspace.lab.systemd:
         workspace.lab.run(name, "systemctl stop etcd", check=False)
+
+
+def etcd_pid(lab: Lab, name: str) -> int:
+    """Return the process ID that a host's etcd has on this machine."""
+    cgroup = f"{lab.node(name).cgroup}/"
+
+    def pid_if_member(folder: Path) -> int | None:
+        is_member = (folder / "comm").read_bytes() == b"etcd\n" and cgroup in (folder / "cgroup").read_text()
+        return int(folder.name) if is_member else None
+
+    (pid,) = filter(None, proc.read_each(pid_if_member, proc.folders()))
+    return pid
