@@ -284,7 +284,7 @@ def ca_has_expired_and_its_key_is_lost(cluster):
     (cluster.ca_folder / "ca-key.pem").unlink()
 
 
-@fault("cert.expiring", **dict.fromkeys(KINDS, "there"))
+@fault("cert.expiring", kinds=OTHERS, others="copy it there")
 def certificate_is_due_and_the_key_of_the_ca_is_lost(cluster):
     certificate_has_a_short_life(cluster)
     (cluster.ca_folder / "ca-key.pem").unlink()

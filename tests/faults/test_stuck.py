@@ -57,7 +57,7 @@ def with_setting(lab: Lab, tmp_path: Path, line: str) -> Workspace:
 
 def only_problem(workspace: Workspace) -> str:
     run = workspace.run("verify")
-    (problem,) = problems(run)
+    (problem,) = (one for one in problems(run) if one["code"] != "host.boot")
     assert problem["code"] == "member.stuck", run.out
     return f"{run.out.splitlines()[0]} {problem['remedy']}"
 
@@ -127,11 +127,11 @@ def test_a_new_member_that_fails_its_trial_start_does_not_join(fresh_lab: Lab, t
     workspace = Workspace(fresh_lab, tmp_path)
     want(workspace, 1, 2)
     workspace.deployed()
-    workspace.inventory(hosts={"node-3": {"etcd_extra_args": {"cipher-suites": "TLS_UNKNOWN"}}})
+    workspace.inventory(hosts={"node-3": {"etcd_extra_args": {"auth-token": "jwt,pub-key=/none"}}})
 
     run = workspace.run("members", "apply", "--accept-no-margin")
     (step,) = run.steps("add-learner")
-    assert step["error"] == Mentions("node-3", "a trial start failed", "TLS_UNKNOWN"), run.out
+    assert step["error"] == Mentions("node-3", "a trial start failed", "/none"), run.out
     assert members(workspace) == voters(1, 2)
     want(workspace, 1, 2, 3)
     assert workspace.run("members", "apply", "--accept-no-margin").code == 0

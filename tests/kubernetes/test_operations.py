@@ -70,15 +70,16 @@ def test_an_expired_ca_is_signed_again_and_the_api_comes_back(plane: Plane) -> N
     ca = x509.load_pem_x509_certificate((node.root() / f"{PKI[1:]}/etcd/ca.crt").read_bytes())
     key = load_pem_private_key((node.root() / f"{PKI[1:]}/etcd/ca.key").read_bytes(), None)
     node.write(f"{PKI}/etcd/ca.crt", signed(ca, ca.public_key(), key, days=(-3650, -1)))
-    before = node.run("pgrep -x etcd; pkill -KILL -x kube-apiserver; pkill -KILL -x etcd").stdout
+    before = node.run("pgrep -x etcd; pkill -KILL -x etcd").stdout
     eventually(lambda: node.run("pgrep -x etcd", check=False).stdout not in {"", before}, "etcd runs again")
     plane.adopt()
 
     assert plane.workspace.run("nightly").steps("renew-ca") == []
     assert [refusal["code"] for refusal in plane.workspace.run("certs").cluster["refused"]] == ["confirm.certificates"]
     run = plane.run("certs", "--yes")
-    assert {"renew-ca", "restart-member"} <= {step["action"] for step in run.cluster["plan"]}, run.out
-    print(run.out)  # noqa: T201 - it shows with `pytest -rP`
+    assert {"renew-ca", "restart-member", "restart-apiserver"} <= {step["action"] for step in run.cluster["plan"]}, (
+        run.out
+    )
     ready = "kubectl --kubeconfig /etc/kubernetes/admin.conf get --raw /readyz"
     eventually(lambda: node.run(ready, check=False).stdout == "ok", "the API server is ready")
     assert plane.run("certs").cluster["outcome"] == "unchanged"

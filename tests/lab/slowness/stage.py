@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from contextlib import AbstractContextManager
 
+    from nornir_etcd.lab import Lab
     from tests.lab.workspace import Workspace
 
 Value = TypeVar("Value")
