@@ -131,7 +131,7 @@ def test_a_new_member_that_fails_its_trial_start_does_not_join(fresh_lab: Lab, t
 
     run = workspace.run("members", "apply", "--accept-no-margin")
     (step,) = run.steps("add-learner")
-    assert step["error"] == Mentions("node-3", "a trial start failed", "/none"), run.out
+    assert step["error"] == Mentions("node-3", "a trial start failed", "invalid auth options"), run.out
     assert members(workspace) == voters(1, 2)
     want(workspace, 1, 2, 3)
     assert workspace.run("members", "apply", "--accept-no-margin").code == 0
