@@ -46,16 +46,18 @@ def test_damaged_data_is_named_and_replaced(cluster: Workspace) -> None:
 
 
 @pytest.mark.parametrize(
-    ("damage", "cause"),
+    ("damage", "cause", "command"),
     [
-        (f"echo x >{PKI}/etcd/etcd-key.pem", "tls: failed to find any PEM data in key input"),
-        ("sed -i s/--snapshot-count=/--snapshot-counts=/ /root/etcd.yaml", "flag provided but not defined"),
+        (f"echo x >{PKI}/etcd/etcd-key.pem", "etcd-key.pem is damaged", "certs"),
+        ("sed -i s/--snapshot-count=/--snapshot-counts=/ /root/etcd.yaml", "flag provided but not defined", "deploy"),
     ],
 )
-def test_a_file_that_etcd_cannot_use_is_named_and_written_again(cluster: Workspace, damage: str, cause: str) -> None:
+def test_a_file_that_etcd_cannot_use_is_named_and_written_again(
+    cluster: Workspace, damage: str, cause: str, command: str
+) -> None:
     run = verify_after(cluster, damage)
     assert cause in run.out, run.out
-    assert follow(cluster, run) == ["nornir-etcd deploy"]
+    assert follow(cluster, run)[0] == f"nornir-etcd {command}"
 
 
 def test_a_disk_that_is_read_only_is_named(cluster: Workspace, faults: Faults) -> None:

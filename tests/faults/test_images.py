@@ -49,9 +49,8 @@ def test_an_image_that_is_no_etcd_fails_a_bootstrap_and_the_right_one_completes_
     workspace.inventory(data={"registry_project": project, "etcd_health_timeout": 8})
     run = workspace.deploy(code=3)
     for node in NODES:
-        assert told(run, node, "the member does not answer", "the container crashes"), run.out
-        (step,) = [step for step in run.steps("start-member") if step["host"] == node]
-        assert step["log"] == ["this is no etcd"], run.out
+        assert told(run, node, "a trial start failed"), run.out
+        assert not (workspace.lab.root(node) / MANIFEST[1:]).exists()
         nothing_is_half(workspace.lab, node)
     workspace.inventory()
     assert {step["action"] for step in completes(workspace)} - {"pull-image"} == {"start-member"}

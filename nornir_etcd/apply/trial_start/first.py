@@ -18,10 +18,13 @@ def first_start_refusal(
 
     A trial without a result refuses nothing, because a member that has never run has nothing to lose.
     """
-    for host, trial in try_starts(nr, first_starts(wave, state, definitions)).items():
-        if isinstance(trial, TrialResult) and trial.failure:
-            remedy = "correct that in the inventory or on the host, and run the same command again"
-            return Refusal(
-                "member.no_start", host, f"not started: a trial start failed: {trial.failure}", remedy=remedy
-            )
-    return None
+    trials = try_starts(nr, first_starts(wave, state, definitions))
+    failures = {
+        host: trial.failure for host, trial in trials.items() if isinstance(trial, TrialResult) and trial.failure
+    }
+    if not failures:
+        return None
+    failure = next(iter(failures.values()))
+    hosts = ", ".join(host for host in failures if failures[host] == failure)
+    remedy = "correct that in the inventory or on the host, and run the same command again"
+    return Refusal("member.no_start", hosts, f"not started: a trial start failed: {failure}", remedy=remedy)
