@@ -6,6 +6,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from nornir_etcd.lab.certificates import CertificatePaths
+from nornir_etcd.lab.machine import run_program
 from tests.lab.adoption import adopt, wrong
 from tests.lab.layouts import LAYOUTS, build, etcdctl, pair_of
 from tests.lab.workspace import Workspace
@@ -66,3 +68,33 @@ def test_a_layout_is_adopted_verified_saved_and_renewed(systemd_lab: Lab, tmp_pa
     run = workspace.run("verify")
     assert wrong(run) == lasting, run.out
     assert workspace.run("certs").cluster["outcome"] == "unchanged"
+
+
+@pytest.mark.parametrize("passphrase", ["", "secret"])
+def test_the_key_of_an_intermediate_ca_without_its_root_is_used_or_adopt_says_why_not(
+    systemd_lab: Lab, tmp_path: Path, passphrase: str
+) -> None:
+    ca = build(systemd_lab, LAYOUTS["etcdadm"], tmp_path)
+    root = CertificatePaths(tmp_path / "root.pem", tmp_path / "root.key")
+    root.issue("root", 3650, ["basicConstraints=critical,CA:TRUE"])
+    below = run_program(
+        "openssl",
+        "x509",
+        "-in",
+        str(ca.certificate),
+        "-CA",
+        str(root.certificate),
+        "-days",
+        "900",
+        "-CAkey",
+        str(root.key),
+    )
+    for node in systemd_lab.nodes:
+        node.write("/etc/etcd/pki/ca.crt", below.stdout)
+        if passphrase:
+            node.run(f"cd /etc/etcd/pki; openssl pkey -in ca.key -aes256 -passout pass:{passphrase} >k && mv k ca.key")
+    done = adopt(systemd_lab, tmp_path)
+    assert ("ca.key was not copied: it has a passphrase" in done.out) == bool(passphrase), done.out
+    run = Workspace(systemd_lab, tmp_path / "etcd").run("certs", "renew", "--force")
+    assert [refusal["code"] for refusal in run.cluster["refused"]] == (["ca.no_key"] if passphrase else []), run.out
+    assert run.code == (3 if passphrase else 0)
