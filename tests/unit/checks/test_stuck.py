@@ -25,19 +25,19 @@ FULL = "limit 256\nfiles 227\nwaiting 5\n"
         ),
         (FULL + "client 213 200 [fd00::7]\n", CRITICAL, ["restart the client fd00::7;"]),
         ("limit 256\nfiles 227\n", CRITICAL, ["accepts no new connection", "ss -tnp"]),
-        ("limit 256\nfiles 227\nwaiting 0\n", OK, []),
-        ("limit unlimited\nfiles 227\nwaiting 9\n", OK, []),
+        ("limit 256\nfiles 227\nwaiting 0\n", OK, ["to spare"]),
+        ("limit unlimited\nfiles 227\nwaiting 9\n", OK, ["to spare"]),
         (FULL + "thread 7 T 347 do_signal_stop \n", CRITICAL, ["stopped by a signal", "kill -CONT"]),
         ("thread 7 t 347 ptrace_stop \n", CRITICAL, ["debugger"]),
         ("thread 7 D 3 __refrigerator \n", CRITICAL, ["frozen"]),
         ("frozen\n", CRITICAL, ["frozen"]),
         ("thread 7 D 3 0 \nthread 8 D 4 jbd2_log_wait_commit /a/0.wal\n", CRITICAL, ["2 threads", "jbd2", "/a/0.wal"]),
         ("thread 7 S 3 sock_alloc_send_pskb socket:[9]\n", CRITICAL, ["cannot write its log"]),
-        ("thread 7 S 3 do_wait \n", OK, []),
+        ("thread 7 S 3 do_wait \n", OK, ["to spare"]),
     ],
 )
 def test_the_cause_is_named_and_nothing_else_is_one(output: str, severity: str, words: list[str]) -> None:
     facts = evidence(deployed())
     observation = replace(facts.state.observation, processes={"master-1": parse_view(output)})
     (finding,) = stuck.check(replace(facts, state=replace(facts.state, observation=observation)))
-    assert (finding.severity, f"{finding.message} {finding.remedy}") == (severity, Mentions("", *words))
+    assert (finding.severity, f"{finding.message} {finding.remedy}") == (severity, Mentions(*words))

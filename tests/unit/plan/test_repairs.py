@@ -64,9 +64,8 @@ def expired() -> Others:
 
 def signing(found: Others, *inputs: object):
     state = found.state()
-    return plan_signing(
-        desired_by(CERTS, state.cluster, {}, frozenset(HOSTS), NOW).with_inputs(*inputs), state, found.store
-    )
+    desired = replace(desired_by(CERTS, state.cluster, {}, frozenset(HOSTS), NOW), inputs=inputs)
+    return plan_signing(desired, state, found.store)
 
 
 def test_a_ca_that_is_signed_again_verifies_its_certificates_and_replaces_only_itself() -> None:
