@@ -24,6 +24,7 @@ def certificate_faults(  # noqa: PLR0913 - the decision depends on all of them
     request: LeafRequest,
     now: datetime,
     issuers_pem: bytes = b"",
+    needs_root: bool = True,
 ) -> list[str]:
     """Return why peers or clients would reject a certificate, and how it differs from the request.
 
@@ -36,6 +37,7 @@ def certificate_faults(  # noqa: PLR0913 - the decision depends on all of them
         request: the expected certificate; its names include the member's address for its peers.
         now: the current time, with a time zone.
         issuers_pem: the CAs above those in `trusted_pem`. They complete the chain, but are not trusted themselves.
+        needs_root: see `load_authority`.
 
     Returns:
         A short description of each problem ("lacks the name 10.0.0.2"); none if the certificate can be used.
@@ -53,7 +55,7 @@ def certificate_faults(  # noqa: PLR0913 - the decision depends on all of them
     usages = REQUIRED_USAGES[request.usage]
     cas = chain.build_chain(leaf, intermediates, certificates.load_all(trusted_pem + issuers_pem), usages)
     if not any(ca in trusted for ca in cas):
-        cas = ()
+        cas = () if needs_root else tuple(ca for ca in trusted if certificates.is_issued_by(leaf, ca))[:1]
     needs = Needs((*request.dns_names, *request.ip_addresses), usages)
     flaws = find_flaws(certificate_pem, needs, now, public_key=public_key)
     return [
@@ -85,7 +87,7 @@ def _chain_faults(
 def _openssl_faults(leaf: x509.Certificate, cas: chain.Chain) -> list[str]:
     """Return why OpenSSL rejects a chain, apart from its dates. It checks name constraints, like etcd."""
     store = crypto.X509Store()
-    store.set_flags(_NO_CHECK_TIME)
+    store.set_flags(_NO_CHECK_TIME | crypto.X509StoreFlags.PARTIAL_CHAIN)
     store.add_cert(crypto.X509.from_cryptography(cas[-1]))
     intermediates = [crypto.X509.from_cryptography(ca) for ca in cas[:-1]]
     try:

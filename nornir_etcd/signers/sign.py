@@ -48,7 +48,12 @@ def sign(authority: Authority, request: LeafRequest, settings: Settings, *, now:
     else:
         leaf = issue(authority, request, now=now)
     problems = certificate_faults(
-        leaf.certificate_pem, leaf.key_pem, trusted_pem=authority.pem, request=request, now=now
+        leaf.certificate_pem,
+        leaf.key_pem,
+        trusted_pem=authority.pem,
+        request=request,
+        now=now,
+        needs_root=settings.etcd_preset == "cfssl",
     )
     if not problems and (subject := certificates.describe(leaf.certificate_pem).subject) != request.common_name:
         problems = [f"is for '{subject}'"]

@@ -31,7 +31,11 @@ FULL = "limit 256\nfiles 227\nwaiting 5\n"
         ("thread 7 t 347 ptrace_stop \n", CRITICAL, ["debugger"]),
         ("thread 7 D 3 __refrigerator \n", CRITICAL, ["frozen"]),
         ("frozen\n", CRITICAL, ["frozen"]),
-        ("thread 7 D 3 0 \nthread 8 D 4 jbd2_log_wait_commit /a/0.wal\n", CRITICAL, ["2 threads", "jbd2", "/a/0.wal"]),
+        (
+            "thread 7 D 3 0 \nthread 8 D 4 jbd2_log_wait_commit /a/0.wal\n",
+            CRITICAL,
+            ["2 threads", "jbd2_log_wait_commit", "/a/0.wal"],
+        ),
         ("thread 7 S 3 sock_alloc_send_pskb socket:[9]\n", CRITICAL, ["cannot write its log"]),
         ("thread 7 S 3 do_wait \n", OK, ["to spare"]),
     ],

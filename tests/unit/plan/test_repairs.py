@@ -64,7 +64,7 @@ def expired() -> Others:
 
 def signing(found: Others, *inputs: object):
     state = found.state()
-    desired = replace(desired_by(CERTS, state.cluster, {}, frozenset(HOSTS), NOW), inputs=inputs)
+    desired = desired_by(CERTS, state.cluster, {}, frozenset(HOSTS), NOW)._replace(inputs=inputs)
     return plan_signing(desired, state, found.store)
 
 
