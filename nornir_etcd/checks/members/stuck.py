@@ -73,7 +73,7 @@ def _at_limit(member: MemberState, view: ProcessView) -> Fault | None:
         return None
     facts = [f"{view.open_files} of at most {view.file_limit} files are open ({RESERVED_FILES} are not for clients)"]
     facts += [f"{plural(view.waiting, 'connection')} waiting"] if view.waiting else []
-    setting = "the runtime's limit" if member.deploy_mode.is_in_container else "LimitNOFILE in its unit"
+    setting = "LimitNOFILE in its unit" if member.deploy_mode.unit else "its limit of open files"
     remedy = f"find the client with most connections (`ss -tnp`), and restart it; if it needs them, raise {setting}"
     if client := view.client:
         facts.append(f"{client.name} has {client.connections} of {client.total} connections")

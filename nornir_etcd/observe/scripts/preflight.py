@@ -70,7 +70,7 @@ def host_details_script(paths: Layout, runtime: Runtime) -> str:
         sockets=" ".join(path for group in SOCKETS.values() for path in group),
         folders=" ".join(paths.volumes),
         ancestors="|".join(_mount_point_patterns(paths)),
-        entered="" if paths.deploy_mode.is_in_container else f"{paths.etcd} {paths.data}",
+        entered="" if paths.deploy_mode.is_run_by_kubelet else f"{paths.etcd} {paths.data}",
         manifests=paths.manifests,
         manifest=paths.definition,
         leftovers=f"{paths.kube_base_dir}/tmp",  # noqa: S108 - kubeadm's own folder

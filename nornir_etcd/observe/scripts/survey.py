@@ -148,7 +148,7 @@ class Survey(NamedTuple):
         containers = output.read(
             "containers",
             runtime.parse_containers,
-            "containers of the runtime" if paths.deploy_mode.is_in_container else "the service",
+            "containers of the runtime" if paths.deploy_mode.is_run_by_kubelet else "the service",
         )
         if not isinstance(containers, Unknown):
             containers = paths.deploy_mode.runs(containers, self._process_as_container(process, sockets))

@@ -85,9 +85,10 @@ def test_what_another_tool_has_renewed_since_stays() -> None:
     found = kubeadms(age=350)
     found.issue()
     found.place()
-    newer = kubeadms(age=0, ca=found.ca)
+    newer = kubeadms(age=-1, ca=found.ca)
     found.files["node2"] = newer.files["node2"]
-    assert not [step for step in ids(found) if "node2" in step]
+    planned = found.plan(now=NOW + timedelta(days=2))
+    assert (planned.issue, planned.place) == ((), ())
 
 
 def test_kubesprays_copies_stay_the_same_on_all_hosts() -> None:
