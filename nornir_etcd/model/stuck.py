@@ -3,7 +3,7 @@
 from typing import NamedTuple
 
 RESERVED_FILES = 150
-"""etcd keeps this many of its files for itself. With the rest in use, a client port accepts no more connections.
+"""etcd keeps this many of its files for itself. With the rest in use, a client port accepts no new connection.
 
 See reservedInternalFDNum in https://github.com/etcd-io/etcd/blob/v3.5.16/server/embed/etcd.go.
 """

@@ -1,4 +1,4 @@
-"""A healthy cluster of any kind, with what a test needs to break it in the same way whoever has built it."""
+"""A healthy cluster of any kind, with what a test needs to break each kind in the same way."""
 
 from __future__ import annotations
 

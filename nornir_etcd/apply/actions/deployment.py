@@ -28,7 +28,7 @@ def _pull_image(task: Task, work: StepWork) -> Result:
 @carries_out(
     Action.START_MEMBER,
     needs="its data directory is this member's or prepared for its first start, and it serves no clients",
-    proof="etcd has started anew, and the member answers a linearizable read",
+    proof="a new etcd process runs, and the member answers a linearizable read",
     undo="put the former manifest or unit back; after a first start, remove it: the data stays as it is",
 )
 def start_member(
@@ -53,7 +53,7 @@ def start_member(
 @carries_out(
     Action.REPLACE_MANIFEST,
     needs="a new check shows that the other voters are a quorum",
-    proof="etcd has started anew, and the member answers a linearizable read",
+    proof="a new etcd process runs, and the member answers a linearizable read",
     undo="write the former manifest or unit again; the diff shows its text",
 )
 def _replace_manifest(task: Task, work: StepWork) -> Result:
@@ -109,7 +109,7 @@ def _await_member(task: Task, work: StepWork) -> Result:
 @carries_out(
     Action.AWAIT_RESTART,
     needs="the manifest or unit is there",
-    proof="etcd has started anew, and the member answers a linearizable read",
+    proof="a new etcd process runs, and the member answers a linearizable read",
     undo="none needed: nothing is changed",
 )
 def _await_restart(task: Task, work: StepWork) -> Result:

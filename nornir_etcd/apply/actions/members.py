@@ -128,7 +128,7 @@ def _update_peer_url(task: Task, work: StepWork) -> Result:
 @carries_out(
     Action.READDRESS_MEMBER,
     needs="the member list has the new peer URL",
-    proof="etcd has started anew, and the member answers a linearizable read",
+    proof="a new etcd process runs, and the member answers a linearizable read",
     undo="write the former manifest or unit again",
 )
 def _readdress_member(task: Task, work: StepWork) -> Result:

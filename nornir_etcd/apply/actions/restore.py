@@ -157,7 +157,7 @@ def _replace_data(task: Task, work: StepWork) -> Result:
 @carries_out(
     Action.START_RESTORED_MEMBER,
     needs="the restored data is in its place on every host",
-    proof="etcd has started anew, and the member answers a linearizable read",
+    proof="a new etcd process runs, and the member answers a linearizable read",
     undo="stop all members and move the old data back, unless a client has written",
 )
 def _start_restored_member(task: Task, work: StepWork) -> Result:

@@ -233,8 +233,10 @@ def _check_writable(check: Check, member: MemberState) -> Finding:
     folder is immutable, run `chattr -i` on it. Open a closed folder with `chmod o+x`, or choose folders outside of it.
     """
     closed = " ".join(member.host_details.closed)
-    has_groups = "SupplementaryGroups=" in check.facts.definitions.get(member.name, member.definition or "")
-    if closed and member.name in check.facts.concern.started and not has_groups:
+    # A unit can give its user more rights than the host shows. A member with data has run here, so it may have them.
+    definition = check.facts.definitions.get(member.name, member.definition or "")
+    may_have_rights = member.has_data or "SupplementaryGroups=" in definition
+    if closed and member.name in check.facts.concern.started and not may_have_rights:
         remedy = f"on {member.name}, run `chmod o+x {closed}`, or set ca_dir and etcd_data_dir to folders outside"
         return check.critical(f"the user {member.paths.user} cannot enter {closed}, so etcd would not start", remedy)
     volumes = check.require(member.host_details.volumes, "the file systems could not be read", "run `df` on the host")

@@ -32,7 +32,7 @@ def _check_process(check: Check, member: MemberState) -> Finding:
     The check reads its limit of open files, the connections to its client port, and its threads. A thread counts as
     blocked if it has not run for a second.
 
-    Cause: A client leaks connections until etcd accepts no more. Or the process is stopped or frozen, waits for a disk,
+    Cause: A client leaks connections until etcd is at its limit. Or the process is stopped or frozen, waits for a disk,
     or cannot write its log because nothing reads it.
 
     Remedy: Restart the client that the finding names, or raise the limit of open files. Otherwise continue the process,
