@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING
 
 from nornir_etcd.lab.clusters import kubeadm
 from nornir_etcd.lab.machine import run_program
+from nornir_etcd.testing import lab_for_tests
 from tests.kubernetes.plane import HOSTS, Plane, eventually
-from tests.lab.conftest import lab_of
 from tests.lab.databases import MIB, statuses
 from tests.lab.in_place import vary_group
 from tests.lab.workspace import MANIFEST
@@ -123,7 +123,7 @@ def defragmentation() -> Iterator[Row]:
 
 @contextmanager
 def _new_plane(*, is_upgraded: bool = False, xfs_options: str = "") -> Iterator[Plane]:
-    with lab_of("-bench", kubernetes=kubernetes_programs()) as lab, tempfile.TemporaryDirectory() as folder:
+    with lab_for_tests("-bench", kubernetes=kubernetes_programs()) as lab, tempfile.TemporaryDirectory() as folder:
         if xfs_options:
             lab.each(lambda node: _mount_xfs(node, xfs_options))
         plane = Plane(lab, Path(folder))

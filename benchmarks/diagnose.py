@@ -9,7 +9,7 @@ from collections import defaultdict
 from pathlib import Path
 from statistics import median, quantiles
 
-from tests.lab.conftest import lab_of
+from nornir_etcd.testing import lab_for_tests
 from tests.lab.slowness.stage import Stage, stage
 from tests.lab.workspace import Workspace
 
@@ -22,7 +22,7 @@ COMMANDS = ("", "diagnose", "diagnose --write")
 def main() -> None:
     """Print the medians of some rounds, in each of which all commands take turns."""
     rounds = defaultdict(list)
-    with lab_of("-bench") as lab, tempfile.TemporaryDirectory() as folder:
+    with lab_for_tests("-bench") as lab, tempfile.TemporaryDirectory() as folder:
         workspace = Workspace(lab, Path(folder))
         workspace.inventory()
         with stage(workspace) as staged:

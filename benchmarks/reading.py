@@ -33,8 +33,8 @@ from nornir_etcd.etcd_client import rpc
 from nornir_etcd.etcd_client.compaction import COMPACTED_KEY
 from nornir_etcd.etcd_client.connection import Etcd
 from nornir_etcd.etcd_client.revisions import newest_revision
+from nornir_etcd.testing import lab_for_tests
 from tests.contract.releases import newer_patch, programs
-from tests.lab.conftest import lab_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -144,7 +144,7 @@ def _print_table(samples: dict[str, list[Sample]]) -> None:
 @contextmanager
 def _cluster(size: int) -> Iterator[tuple[Services, list[MultiEndpointEtcd3Client]]]:
     with ExitStack() as stack:
-        lab = stack.enter_context(lab_of("-bench", systemd=True))
+        lab = stack.enter_context(lab_for_tests("-bench", systemd=True))
         folder = stack.enter_context(tempfile.TemporaryDirectory(dir=IN_MEMORY))
         cluster = Services(lab, Path(folder), size)
         cluster.create()

@@ -36,6 +36,7 @@ from .runbooks.commands.member_log import member_log as member_log
 from .runbooks.commands.safe_to_stop import StopAnswer as StopAnswer
 from .runbooks.commands.safe_to_stop import release_hold as release_hold
 from .runbooks.commands.safe_to_stop import safe_to_stop as safe_to_stop
+from .runbooks.custom.combine import combine_results as combine_results
 from .runbooks.custom.decorator import runbook as runbook
 from .runbooks.custom.run import Member as Member
 from .runbooks.custom.run import Plan as Plan

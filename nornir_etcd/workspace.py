@@ -17,6 +17,7 @@ from nornir_etcd.model.definition import TEMPLATE, UNIT_TEMPLATE
 from nornir_etcd.settings.load import WORKSPACE
 from nornir_etcd.signers.private_files import GIT_IGNORE, IGNORE_ALL
 from nornir_etcd.util import textfile
+from nornir_etcd.util.shipped import read_normalized, released_files, shipped_folder
 
 PARTS = ("config.yaml", "inventory", "notebooks", "runbooks", "schedule", "templates")
 """The files and folders that are copied into a new workspace."""
@@ -41,10 +42,6 @@ IGNORED = (
 )
 """The patterns in a workspace's .gitignore."""
 _IGNORED_COMMENT = "# nornir-etcd: private keys, backups and logs do not belong in Git."
-
-_PACKAGE = Path(__file__).resolve().parent
-_SHIPPED = _PACKAGE / "_workspace"  # Only a wheel has this folder. In a source tree, the files are beside the package.
-_RELEASED = _PACKAGE / "released_files.txt"
 
 
 class WorkspaceUpdate(NamedTuple):
@@ -75,7 +72,7 @@ def templates(workspace: Path | None = None) -> dict[str, str]:
     Raises:
         InventoryError: a template in the workspace cannot be read. This includes a broken link.
     """
-    folders = ((workspace or Path.cwd()) / "templates", _shipped_folder() / "templates")
+    folders = ((workspace or Path.cwd()) / "templates", shipped_folder() / "templates")
     return {
         name: textfile.read(next(path for folder in folders if os.path.lexists(path := folder / name)))
         for name in (TEMPLATE, UNIT_TEMPLATE)
@@ -117,7 +114,7 @@ def is_workspace(directory: Path) -> bool:
     config = directory / "config.yaml"
     if not config.is_file():
         return False
-    return (directory / "inventory").is_dir() or re.search(rb"(?m)^inventory:", _read_normalized(config)) is not None
+    return (directory / "inventory").is_dir() or re.search(rb"(?m)^inventory:", read_normalized(config)) is not None
 
 
 def plan_update(directory: Path) -> WorkspaceUpdate:
@@ -126,8 +123,8 @@ def plan_update(directory: Path) -> WorkspaceUpdate:
     if not (directory / "inventory").is_dir():  # The user has laid it out, so the shipped files would not fit.
         return own
     files = _shipped_files()
-    present = {name: _read_normalized(directory / name) for name in files if (directory / name).is_file()}
-    released = [line.split() for line in _RELEASED.read_text(encoding="utf-8").splitlines() if line[0] != "#"]
+    present = {name: read_normalized(directory / name) for name in files if (directory / name).is_file()}
+    released = released_files()
     digests = {name: sha256(content).hexdigest() for name, content in present.items()}
     # Several releases may ship the same file, so a match only shows that the workspace had the earliest such release.
     unchanged = {name: release for release, digest, name in reversed(released) if digests.get(name) == digest}
@@ -159,14 +156,6 @@ def _own_files(directory: Path) -> WorkspaceUpdate:
 
 def _ignore_lines(patterns: Sequence[str]) -> bytes:
     return "".join(f"{line}\n" for line in (_IGNORED_COMMENT, *patterns)).encode()
-
-
-def _read_normalized(path: Path) -> bytes:
-    """Read a file for comparison with released files, undoing line endings from Git or an editor on Windows."""
-    try:
-        return textfile.read(path).encode()
-    except InventoryError:  # An unreadable file counts as edited.
-        return b"\0"  # This content matches no released file.
 
 
 def apply_update(directory: Path, update: WorkspaceUpdate) -> None:
@@ -218,13 +207,9 @@ def _secure(key: BinaryIO, directory: Path) -> None:
         os.fchown(key.fileno(), config.stat().st_uid, config.stat().st_gid)
 
 
-def _shipped_folder() -> Path:
-    return _SHIPPED if _SHIPPED.is_dir() else _PACKAGE.parent
-
-
 def _shipped_files() -> dict[str, bytes]:
     """Return the files of a new workspace, by path."""
-    root = _shipped_folder()
+    root = shipped_folder()
     paths = (
         path for part in PARTS for path in ((root / part,) if (root / part).is_file() else (root / part).rglob("*"))
     )

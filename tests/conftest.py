@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 from hypothesis import settings
 
+from nornir_etcd.testing import cannot_run
 from tests import tiers
 from tests.effort import PROFILE, TRIES
 from tests.last_line import LastLine
-from tests.needs import cannot_run
 from tests.temporary import OwnFolder
 
 TESTS = Path(__file__).parent

@@ -4,21 +4,12 @@ from __future__ import annotations
 
 import os
 from pathlib import Path
-from typing import NoReturn
-
-import pytest
 
 from nornir_etcd.lab import LabError, archives
 from nornir_etcd.lab.kubernetes import programs
+from nornir_etcd.testing import cannot_run
 
 HELM_RELEASE = "4.2.0"
-
-
-def cannot_run(reason: str) -> NoReturn:
-    """Skip a test. In CI fail it, so that nobody takes a skipped suite for a passed one."""
-    if os.environ.get("CI") == "true":
-        pytest.fail(reason)
-    pytest.skip(reason)
 
 
 def archive_folder() -> Path | None:

@@ -34,6 +34,7 @@ Public is what this manual names. Later releases keep these names with their arg
 - Everything that `nornir_etcd` exports: the list below.
 - The [tasks](tasks.md) in `nornir_etcd.tasks`, the [exceptions](#exceptions) in `nornir_etcd.exceptions`, and the
   [plugins and entry points](#plugins-and-entry-points).
+- The [fixtures](../python/testing.md) of `nornir_etcd.testing`.
 - The names that this manual gives [with another module](#names-in-other-modules).
 - Commands and options, variables, the fields of [reports](report.md) and [events](events.md), metrics, and the codes of
   findings and refusals.
@@ -67,6 +68,9 @@ CLASSES: Final = ("MemberLog", "StopAnswer", "RunInterrupted", "WholeInventory")
 ELSEWHERE: Final = {
     "nornir_etcd.cli.script": "",
     "nornir_etcd.cli.progress.ProgressProcessor": "A Nornir processor that shows the progress of a run.",
+    "nornir_etcd.readings.read_backups": "For `plan.apply`: reads the backup store, while the next reading runs.",
+    "nornir_etcd.readings.read_cluster": "For `plan.apply`: reads all hosts and members at once.",
+    "nornir_etcd.readings.read_encryption": "For `plan.apply`: reads how the API servers encrypt values.",
     "nornir_etcd.report.diff.differences": "",
     "nornir_etcd.report.diff.to_text": "",
     "nornir_etcd.report.document.from_json": "Return a report from the text of a `.json` or `.jsonl` file.",

@@ -69,6 +69,7 @@ CODES: Final = {
         "selection.partial": "The change needs more hosts than you have selected.",
         "selection.possible": "The hosts that could be read can be changed alone. The remedy has the command.",
         "plan.outdated": "The host has changed since the plan was made.",
+        "runbook.order": "Your runbook names a task in the wrong place, or one that the command does not have.",
         "plan.no_progress": "A step that was carried out is needed again.",
     },
     "Machines and API servers": {

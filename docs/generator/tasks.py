@@ -21,7 +21,7 @@ Import these Nornir tasks from `nornir_etcd.tasks`. [Use the tasks](../python/ta
 The tasks whose names begin with `etcd_`, `put_file` and `shell` run on any selection of hosts:
 `nr.run(task=etcd_status)`. If a member cannot be read, the result of its host has failed, with the reason in one line.
 
-All others are low-level: they carry out single [steps](steps.md), and need the host's cluster.
+All others carry out single [steps](steps.md) or run checks, and need the host's cluster.
 
 ```python
 from nornir_etcd import clusters_in, load_workspace
@@ -34,7 +34,7 @@ nr.run(task=pull_image, cluster=cluster)
 
 **A task runs no [safety checks](steps.md#the-gate), and takes no lock.** `nr.run` runs it on all hosts at once, so
 `write_manifest` could restart all members together. To keep the quorum, call a [command's function](python.md), or
-write [a runbook](../python/runbooks.md).
+name the task in [a runbook](../python/runbooks.md#change-a-command).
 """
 COMMON: Final = {
     "task": "Nornir passes it.",
@@ -49,8 +49,15 @@ CHANGES: Final = {
     "await_learner": "",
     "await_member": "",
     "await_version": "",
+    "check_certificates": "",
+    "check_cluster": "",
+    "check_data": "",
+    "check_deployment": "",
+    "check_hosts": "",
+    "check_members": "",
     "clear_member": "stops the member, and renames or deletes its data",
     "container_log": "",
+    "create_ca": "writes files on the controller",
     "disarm_corrupt_alarm": "disarms an alarm",
     "enable_downgrade": "lowers the versions of the cluster and of its storage",
     "etcd_alarms": "",
@@ -60,14 +67,17 @@ CHANGES: Final = {
     "etcd_status": "",
     "issue_apiserver": "writes files on the controller",
     "issue_certificate": "writes files on the controller",
+    "issue_client": "writes files on the controller",
     "move_leader": "changes the leader",
     "place_apiserver_files": FILES,
     "place_files": FILES,
     "promote_member": LIST,
     "pull_image": "adds an image or programs to the host",
     "put_file": "writes a file on the host",
+    "rehearse_upgrade": "starts etcd on a temporary copy of the data",
     "remove_member": LIST,
     "replace_etcd_servers": "restarts the API server",
+    "replace_manifest": RESTART,
     "roll_back_member": RESTART,
     "save_backup": "adds a backup, and deletes expired ones",
     "save_snapshot": "adds a snapshot, and deletes older ones",
@@ -123,9 +133,9 @@ def page() -> str:
     """Return the page."""
     covering(tasks.__all__, CHANGES)
     simple = [name for name in tasks.__all__ if "cluster" not in inspect.signature(getattr(tasks, name)).parameters]
-    low_level = [name for name in tasks.__all__ if name not in simple]
+    of_cluster = [name for name in tasks.__all__ if name not in simple]
     rows = [
-        (f"[`{name}`](#{name})", CHANGES[name] or "changes nothing", _dry_run(name)) for name in (*simple, *low_level)
+        (f"[`{name}`](#{name})", CHANGES[name] or "changes nothing", _dry_run(name)) for name in (*simple, *of_cluster)
     ]
     return blocks(
         INTRODUCTION,
@@ -134,7 +144,7 @@ def page() -> str:
         table(["argument", "meaning"], [(code(name), text) for name, text in COMMON.items()]),
         "## Tasks for any selection of hosts",
         *(text for name in simple for text in _section(name)),
-        "## Low-level tasks",
-        *(text for name in low_level for text in _section(name)),
+        "## Tasks for a cluster",
+        *(text for name in of_cluster for text in _section(name)),
         *_results(),
     )

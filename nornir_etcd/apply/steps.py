@@ -1,7 +1,7 @@
 """Carries out the steps of one wave in parallel, and records a report for each step."""
 
 import time
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Generator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from typing import Any, NamedTuple
@@ -10,9 +10,10 @@ from nornir.core import Nornir
 from nornir.core.exceptions import NornirSubTaskError
 from nornir.core.task import MultiResult, Result, Task
 
-from nornir_etcd.apply.actions import CONDITIONS, FUNCTIONS, StepOutcome, StepWork
+from nornir_etcd.apply.actions import CONDITIONS, FIRST_PARTS, FUNCTIONS, StepOutcome, StepWork
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.deployment.await_member import container_log
+from nornir_etcd.apply.stops import run_to_end
 from nornir_etcd.etcd_client.route import disconnect
 from nornir_etcd.exceptions import EtcdError, NornirEtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
@@ -43,6 +44,7 @@ class ApplyContext(NamedTuple):
         lost_for_repair: like `lost`, but for a rollback, which may have to do without a quorum; None to ask `lost`.
         announce_restart: tells verifications which hosts' members are about to be down, and for how many more seconds
             than a start may take.
+        is_stepwise: whether the caller may wait before any wave, so that no two waves may overlap.
     """
 
     nr: Nornir
@@ -54,6 +56,7 @@ class ApplyContext(NamedTuple):
     ssh: bool = True
     lost_for_repair: Callable[[], str] | None = None
     announce_restart: Callable[[ClusterState, Collection[str], float], None] = lambda *_: None
+    is_stepwise: bool = False
 
     @property
     def cluster(self) -> Cluster:
@@ -79,19 +82,22 @@ class _RunningStep:
         hosts = context.nr.inventory.hosts if context.ssh else {}
         return StepWork(self.step, context.desired, observation, hosts, self.report_progress, self.outcome)
 
-    def run(self, act: Callable[[], Any]) -> Any:
-        """Announce the step, carry it out, and return the result of `act`."""
+    def run(self, act: Callable[[], Any], *, completes: bool = True) -> Any:
+        """Carry out the step, or its first part, between the step's events. Return the result of `act`."""
         announce = self.context.announce
         step = self.step
-        announce("step-started", host=step.host, step=step.id)
-        self.started_at = datetime.now(tz=timezone.utc)
+        if self.started_at is None:
+            announce("step-started", host=step.host, step=step.id)
+            self.started_at = datetime.now(tz=timezone.utc)
         start = time.monotonic()
+        self.status = StepStatus.FAILED
         try:
             result = act()
             self.status = StepStatus.DONE
         finally:
-            self.seconds = time.monotonic() - start
-            announce("step-finished", host=step.host, step=step.id, status=self.status.value)
+            self.seconds += time.monotonic() - start
+            if completes or self.status is StepStatus.FAILED:
+                announce("step-finished", host=step.host, step=step.id, status=self.status.value)
         return result
 
     def report_progress(self, done: int, total: int) -> None:
@@ -135,11 +141,21 @@ def run_host_steps(
     context: ApplyContext, wave: Sequence[Step], observation: ClusterObservation, applied: Applied
 ) -> None:
     """Carry out the steps of a wave on their hosts, in parallel."""
-    nr = context.nr
+    run_to_end(run_in_parts(context, wave, observation, applied))
+
+
+def run_in_parts(
+    context: ApplyContext, wave: Sequence[Step], observation: ClusterObservation, applied: Applied
+) -> Generator[None, None, None]:
+    """Like `run_host_steps`, but yield once if steps have a first part, when it has succeeded on all their hosts."""
     steps = {executing_host(context, step, observation): _RunningStep(step, context) for step in wave}
-    nr.data.reset_failed_hosts()
-    wave_hosts = nr.filter(filter_func=lambda host: host.name in steps)
-    results = wave_hosts.run(task=_carry_out, on_failed=True, steps=steps, observation=observation)
+    in_parts = {name: running for name, running in steps.items() if running.step.action in FIRST_PARTS}
+    first = _run_tasks(context.nr, in_parts, observation, completes=False) if in_parts else {}
+    failed = {name for name, multi in first.items() if multi.failed}
+    if in_parts and not failed:
+        yield
+    unfinished = {name: running for name, running in steps.items() if name not in failed}
+    results = first | _run_tasks(context.nr, unfinished, observation, completes=True)
     errors = {name: error_line(name, multi) for name, multi in results.items() if multi.failed}
     not_started = sorted(name for name in errors if steps[name].step.action.starts)
     logs, remedy = _read_container_logs(context) if not_started else ({}, "")
@@ -151,17 +167,28 @@ def run_host_steps(
         applied.backup = outcome.backup or applied.backup
         if outcome.image_digests is not None:
             applied.images[name] = outcome.image_digests
-        diff = next((subtask.diff for subtask in results[name] if subtask.diff), "")
+        diff = next((subtask.diff for subtask in (*first.get(name, ()), *results[name]) if subtask.diff), "")
         log = logs.get(name, []) if name in not_started else []
         error = errors.get(name, "")
         applied.steps.append(running.report(error=error, log=log, diff=diff, pause_seconds=outcome.pause_seconds))
 
 
-def _carry_out(task: Task, steps: Mapping[str, _RunningStep], observation: ClusterObservation) -> Result:
+def _run_tasks(
+    nr: Nornir, steps: Mapping[str, _RunningStep], observation: ClusterObservation, *, completes: bool
+) -> dict[str, MultiResult]:
+    nr.data.reset_failed_hosts()
+    wave_hosts = nr.filter(filter_func=lambda host: host.name in steps)
+    return wave_hosts.run(task=_carry_out, on_failed=True, steps=steps, observation=observation, completes=completes)
+
+
+def _carry_out(
+    task: Task, steps: Mapping[str, _RunningStep], observation: ClusterObservation, *, completes: bool
+) -> Result:
     running = steps[task.host.name]
     action = running.step.action
+    function = FUNCTIONS[action] if completes else FIRST_PARTS[action]
     work = running.work(observation)
-    result = running.run(lambda: task.run(task=FUNCTIONS[action], name=action.value, work=work))[0]
+    result = running.run(lambda: task.run(task=function, name=action.value, work=work), completes=completes)[0]
     changed = result.changed and action.touches in {"image", "files", "manifest", "data", "running"}
     return Result(task.host, changed=changed, diff=result.diff, result=result.result)
 

@@ -1,54 +1,54 @@
-"""Divides a plan into turns. A turn consists of the consecutive waves that disturb one member.
-
-A user's runbook can run its own tasks before and after each turn.
-"""
+"""Divides a plan into turns. A turn consists of the consecutive waves that disturb one member."""
 
 from collections.abc import Generator, Iterator, Sequence
-from typing import NamedTuple, TypeVar
+from itertools import takewhile
 
+from nornir_etcd.apply.actions import FIRST_PARTS
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import step_report
+from nornir_etcd.apply.stops import Stop
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.exchange import ACTIONS_WITH_ROLLBACK
-from nornir_etcd.plan.step import Plan, Step
-
-_Result = TypeVar("_Result")
+from nornir_etcd.plan.step import Plan, Step, Waves
 
 
-class Turn(NamedTuple):
-    """The point between two waves at which the work on one member (its turn) begins or ends.
-
-    Attributes:
-        host: the member that is disturbed next; empty at the end of a turn.
-        applied: the steps so far. If the caller adds a failed step, or sets `stopped`, no further wave starts.
-    """
-
-    host: str
-    applied: Applied
-
-
-def run_to_end(turns: Generator[object, None, _Result]) -> _Result:
-    """Run a generator of turns to its end, ignoring what it yields, and return its return value."""
-    try:
-        while True:
-            next(turns)
-    except StopIteration as end:
-        result: _Result = end.value
-        return result
-
-
-def list_in_turns(cluster: Cluster, plan: Plan) -> Generator[Turn, None, Applied]:
-    """Yield the turns of a dry run as `apply_in_turns` would, and return the steps as planned, without running them."""
+def list_in_turns(cluster: Cluster, plan: Plan) -> Generator[Stop, None, Applied]:
+    """Yield the stops of a dry run as `apply_in_turns` would, and return the steps as planned, without running them."""
     applied = Applied()
     turn = ""
-    for wave in plan.waves:
+    for index, wave in enumerate(plan.waves):
         host = turn_host(cluster, wave)
-        yield from turn_boundaries(turn, host, applied)
+        if not host or host != turn:
+            yield stop_before(cluster, plan.waves[index:], "", applied)
+        if host:
+            yield stop_before(cluster, plan.waves[index:], host, applied)
         turn = host
         applied.steps += map(step_report, wave)
-    yield from turn_boundaries(turn, "", applied)
+        if any(step.action in FIRST_PARTS for step in wave):
+            yield stop_within(cluster, plan.waves[index:], applied)
+    if plan.waves:
+        yield Stop((), "", applied)
     return applied
+
+
+def stop_before(cluster: Cluster, waves: Waves, turn: str, applied: Applied) -> Stop:
+    """Return the stop before the first of these waves, within a member's turn or between two turns."""
+    due = takewhile(lambda wave: turn_host(cluster, wave) == turn, waves)
+    return Stop(tuple(action for wave in due for action in _actions_of(wave)), turn, applied)
+
+
+def stop_within(cluster: Cluster, waves: Waves, applied: Applied) -> Stop:
+    """Return the stop at which the first of these waves has written its members' definitions, and will await them."""
+    stop = stop_before(cluster, waves[1:], turn_host(cluster, waves[0]), applied)
+    return stop._replace(ahead=(Action.AWAIT_MEMBER, *stop.ahead))
+
+
+def _actions_of(wave: Sequence[Step]) -> Iterator[Action]:
+    for step in wave:
+        yield step.action
+        if step.action in FIRST_PARTS:
+            yield Action.AWAIT_MEMBER
 
 
 def turn_host(cluster: Cluster, wave: Sequence[Step]) -> str:
@@ -60,17 +60,6 @@ def turn_host(cluster: Cluster, wave: Sequence[Step]) -> str:
     is_member = any(member.name == step.host for member in cluster.members)
     is_turn = len(wave) == 1 and is_member and changes_member(step) and step.action not in ACTIONS_WITH_ROLLBACK
     return step.host if is_turn else ""
-
-
-def turn_boundaries(last: str, following: str, applied: Applied) -> Iterator[Turn]:
-    """Yield the end of the turn of `last` and the start of the turn of `following`, if these hosts differ.
-
-    An empty host name means that there is no such turn.
-    """
-    if last and last != following:
-        yield Turn("", applied)
-    if following and last != following:
-        yield Turn(following, applied)
 
 
 def changes_member(step: Step) -> bool:

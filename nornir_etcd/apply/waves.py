@@ -37,9 +37,10 @@ from nornir_etcd.apply.gate import (
     observe_and_try_starts,
     pass_gate,
 )
-from nornir_etcd.apply.steps import ApplyContext, run_controller_step, run_host_steps, step_report
+from nornir_etcd.apply.steps import ApplyContext, run_controller_step, run_host_steps, run_in_parts, step_report
+from nornir_etcd.apply.stops import Stop, run_to_end
 from nornir_etcd.apply.trial_start.first import first_start_refusal
-from nornir_etcd.apply.turns import Turn, changes_member, run_to_end, turn_boundaries, turn_host
+from nornir_etcd.apply.turns import changes_member, stop_before, stop_within, turn_host
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state
@@ -52,7 +53,7 @@ from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.deployment import moves
 from nornir_etcd.plan.deployment.images import image_digests
 from nornir_etcd.plan.members.planner import Removal, undo_join
-from nornir_etcd.plan.step import Plan, Step
+from nornir_etcd.plan.step import Plan, Step, Waves
 from nornir_etcd.plan.upgrade.rollback import undo_definition
 from nornir_etcd.report.model import StepStatus
 from nornir_etcd.report.refusal import refusal_report
@@ -75,10 +76,10 @@ _RESTORE_ACTIONS = (
 
 def apply_in_turns(
     context: ApplyContext, plan: Plan, observation: ClusterObservation, *, must_finish: bool = False
-) -> Generator[Turn, None, Applied]:
+) -> Generator[Stop, None, Applied]:
     """Carry out the waves in order, up to the plan's horizon, and stop at the first failure.
 
-    It yields before and after each member's turn, where a runbook can run its own tasks.
+    It yields before each wave and at the end of each member's turn, where a runbook can run its own tasks.
 
     Args:
         context: the run on its cluster.
@@ -88,7 +89,8 @@ def apply_in_turns(
     """
     applied = Applied(images=image_digests(cluster_state(context.cluster, observation)), must_finish=must_finish)
     indexes = range(len(plan.waves))
-    if preparation := _preparation_waves(plan):
+    preparation = range(0) if context.is_stepwise else _preparation_waves(plan)
+    if preparation:
         (pull_index,) = (index for index in preparation if plan.waves[index][0].action is Action.PULL_IMAGE)
         other_indexes = [index for index in preparation if index != pull_index]
         pull_outcome = Applied(must_finish=must_finish)
@@ -117,28 +119,29 @@ def _preparation_waves(plan: Plan) -> range:
 
 def _run_waves(
     context: ApplyContext, plan: Plan, indexes: Sequence[int], observation: ClusterObservation, applied: Applied
-) -> Generator[Turn, None, None]:
-    """Carry out the waves at these indexes of the plan, and yield before and after each member's turn."""
+) -> Generator[Stop, None, None]:
+    """Carry out the waves at these indexes of the plan, and yield the stops between them."""
+    cluster = context.cluster
     changed_hosts: set[str] = set()
     turn = ""
-    continues_restore = _continues_restore(context, cluster_state(context.cluster, observation))
+    continues_restore = _continues_restore(context, cluster_state(cluster, observation))
     for index in indexes:
         wave = plan.waves[index]
         if index == plan.horizon and not applied.has_ended:  # The later waves will be planned again.
             break
-        host = turn_host(context.cluster, wave)
-        if host != turn:
-            yield from turn_boundaries(turn, "", applied)
-            turn = ""
+        due = plan.waves[index : plan.horizon]
+        host = turn_host(cluster, wave)
+        if not host or host != turn:
+            yield stop_before(cluster, due, "", applied)
+        turn = host
         hosts = {step.host for step in wave if changes_member(step)}
         _stop_if_interrupted(context, applied)
         if context.pause is not None and not applied.has_ended and changed_hosts and hosts - changed_hosts:
             is_declined = not context.pause(_pause_prompt(context, plan, wave))
             _stop_if_interrupted(context, applied)  # A signal ends the question, as if the answer were no.
             applied.stopped |= is_declined
-        if not applied.has_ended:
-            yield from turn_boundaries(turn, host, applied)
-            turn = host
+        if host and not applied.has_ended:
+            yield stop_before(cluster, due, host, applied)
         _stop_if_interrupted(context, applied)
         if applied.has_ended:
             _record_not_started(context, wave, applied, StepStatus.SKIPPED)
@@ -146,8 +149,8 @@ def _run_waves(
         changed_hosts |= hosts
         applied.must_finish |= continues_restore or wave[0].action in _RESTORE_ACTIONS
         context.announce("wave-started", status="must-finish" if applied.must_finish else "")
-        observation = _run_wave(context, wave, observation, applied)
-    yield from turn_boundaries(turn, "", applied)
+        observation = yield from _run_wave(context, due, observation, applied)
+    yield Stop((), "", applied)
 
 
 def _continues_restore(context: ApplyContext, state: ClusterState) -> bool:
@@ -164,9 +167,10 @@ def _stop_if_interrupted(context: ApplyContext, applied: Applied) -> None:
 
 
 def _run_wave(
-    context: ApplyContext, wave: Sequence[Step], observation: ClusterObservation, applied: Applied
-) -> ClusterObservation:
-    """Run the safety checks, carry out the wave, and roll it back if it fails. Return the latest observation."""
+    context: ApplyContext, due: Waves, observation: ClusterObservation, applied: Applied
+) -> Generator[Stop, None, ClusterObservation]:
+    """Run the safety checks, carry out the first wave, and roll it back if it fails. Return the latest observation."""
+    wave = due[0]
     if refusal := lock_or_image_refusal(context, wave, applied):
         _record_not_started(context, wave, applied, StepStatus.FAILED, refusal)
         return observation
@@ -182,12 +186,14 @@ def _run_wave(
         _record_not_started(context, wave, applied, StepStatus.SKIPPED)
     elif wave[0].host:
         _announce_restarts(context, wave, observation)
-        run_host_steps(context, wave, observation, applied)
-        if applied.failed and wave[0].action in ACTIONS_WITH_ROLLBACK:
+        for _ in run_in_parts(context, wave, observation, applied):
+            yield stop_within(context.cluster, due, applied)
+        # A user's task may have failed between the parts, which is no reason to roll a member back.
+        failed_hosts = {step.host for step in applied.steps[-len(wave) :] if step.status is StepStatus.FAILED}
+        if failed_hosts and wave[0].action in ACTIONS_WITH_ROLLBACK:
             _roll_back_restore(context, applied, observation)
-        elif applied.failed:
-            failed_hosts = {step.host for step in applied.steps if step.status is StepStatus.FAILED}
-            failed, *others = [step for step in wave if step.host in failed_hosts] or [wave[0]]
+        elif failed_hosts:
+            failed, *others = [step for step in wave if step.host in failed_hosts]
             roll_back_failed_step(context, failed, applied, others)
     else:
         for step in wave:

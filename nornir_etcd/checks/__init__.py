@@ -27,33 +27,12 @@ from nornir_etcd.checks.slowness import codes as slowness
 if TYPE_CHECKING:
     from nornir_etcd.checks.kinds import Kind
 
-SUBJECTS = (
-    unfinished.check,
-    restarting.check,
-    reachability.check,
-    clock_and_space.check,
-    boot.check,
-    process.check,
-    stuck.check,
-    drift.check,
-    start.check,
-    benchmark.check,
-    apiserver.check,
-    data.check,
-    database.check,
-    membership.check,
-    consensus.clusters,
-    consensus.check,
-    versions.check,
-    transport.check,
-    exposure.check,
-    served.check,
-    flaws.check,
-    authorities.check,
-    backups.check,
-    encryption.check,
-    plugins.check,
-)
+HOST_CHECKS = (unfinished.check, restarting.check, reachability.check, clock_and_space.check, boot.check)
+DEPLOYMENT_CHECKS = (process.check, stuck.check, drift.check, start.check, benchmark.check, apiserver.check)
+MEMBER_CHECKS = (data.check, database.check, membership.check, consensus.clusters, consensus.check, versions.check)
+CERTIFICATE_CHECKS = (transport.check, exposure.check, served.check, flaws.check, authorities.check)
+DATA_CHECKS = (backups.check, encryption.check)
+SUBJECTS = (*HOST_CHECKS, *DEPLOYMENT_CHECKS, *MEMBER_CHECKS, *CERTIFICATE_CHECKS, *DATA_CHECKS, plugins.check)
 VERIFY_KINDS: tuple[Kind, ...] = (*(kind for subject in SUBJECTS for kind in subject.kinds), waivers.KIND)
 """All kinds of findings that `verify` reports, except those of other packages (`plugins.check.kinds`)."""
 KINDS: tuple[Kind, ...] = (*VERIFY_KINDS, *preflight.KINDS, *slowness.KINDS)

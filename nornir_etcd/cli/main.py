@@ -17,7 +17,9 @@ from nornir_etcd.cli.command import CONTEXT_SETTINGS, command, commands, group, 
 from nornir_etcd.cli.help import COMMAND_GROUPS, OTHER_COMMANDS_HEADING, CommandWithHelp, GroupWithHelp
 from nornir_etcd.cli.interrupt import restore_default_handlers
 from nornir_etcd.cli.run_file import run_file
+from nornir_etcd.cli.workspace_runbook import workspace_runbooks
 from nornir_etcd.runbooks.catalogue import subcommands
+from nornir_etcd.runbooks.custom.decorator import Runbook
 
 COMPLETION_VARIABLE = "_NORNIR_ETCD_COMPLETES"
 """The environment variable that a shell sets to ask for completion. The arguments are the words up to the cursor.
@@ -97,12 +99,21 @@ def _handle_global_options(
     raise typer.Exit
 
 
-for name, runbook in subcommands("").items():
-    if below := subcommands(name):
-        app.add_typer(group(runbook, below), name=name)
-    else:
-        app.command(name, cls=CommandWithHelp)(command(runbook))
-app.add_typer(commands("Show and change the members of the clusters.", subcommands("members")), name="members")
+def _add_runbooks(replacements: Mapping[Runbook, Runbook]) -> None:
+    """Add a command for each runbook, or for its replacement. A command replaces an earlier one of the same name."""
+
+    def runbooks_in(words: str) -> dict[str, Runbook]:
+        return {name: replacements.get(runbook, runbook) for name, runbook in subcommands(words).items()}
+
+    for name, runbook in runbooks_in("").items():
+        if below := runbooks_in(name):
+            app.add_typer(group(runbook, below), name=name)
+        else:
+            app.command(name, cls=CommandWithHelp)(command(runbook))
+    app.add_typer(commands("Show and change the members of the clusters.", runbooks_in("members")), name="members")
+
+
+_add_runbooks({})
 
 
 @app.command()
@@ -195,4 +206,6 @@ def main() -> None:
     rarely_collect_garbage()
     if COMPLETION_VARIABLE in os.environ:
         raise SystemExit(completion.complete_words(app, sys.argv[1:]))
+    if replacements := workspace_runbooks(app, sys.argv[1:]):
+        _add_runbooks(replacements)
     run_app(app)

@@ -58,6 +58,9 @@ class CommonOptions(NamedTuple):
             "FILE",
         ),
     ] = None
+    builtin: Annotated[bool, Option("Run the built-in runbook, even if you have changed its file in runbooks/.")] = (
+        False
+    )
     verbose: Annotated[bool, Option("Show all findings, diffs and task results.", name="-v")] = False
 
     @property

@@ -7,7 +7,6 @@ import ast
 import os
 import shlex
 import sys
-import traceback
 from collections.abc import Sequence
 from itertools import pairwise
 from pathlib import Path
@@ -17,15 +16,16 @@ from typing import NoReturn
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.help import SCRIPT_NAME
 from nornir_etcd.cli.interrupt import restore_default_handlers
-from nornir_etcd.cli.script_names import Script
 from nornir_etcd.cli.script_options import ignored_option_problem
 from nornir_etcd.cli.script_source import runs_nothing, script_remedy, stub_app
 from nornir_etcd.cli.streams import guard_streams
 from nornir_etcd.cli.wrong_usage import WRONG_USAGE, write_usage_error
-from nornir_etcd.exceptions import InventoryError, NornirEtcdError, one_line
+from nornir_etcd.exceptions import InventoryError, NornirEtcdError
 from nornir_etcd.report.exit_codes import INTERRUPTED, USAGE
+from nornir_etcd.runbooks.custom.files.errors import describe_error, error_location, parse_source
+from nornir_etcd.runbooks.custom.files.names import Script
 from nornir_etcd.util import textfile
-from nornir_etcd.util.installation import NEW_WORKSPACE_REMEDY, install_command
+from nornir_etcd.util.installation import NEW_WORKSPACE_REMEDY
 
 UNCAUGHT_EXCEPTION = 1
 """Python's exit code for a script that raises an exception."""
@@ -47,19 +47,20 @@ def run_file(file: str, arguments: Sequence[str]) -> None:
         tree = _parse(path)
         if arguments and (problem := ignored_option_problem(Script(tree, absolute), arguments, name)):
             _write_error(absolute, arguments, WRONG_USAGE)
-            _fail(arguments, USAGE, f"{path} was not run: {problem}")
+            exit_with_error(arguments, USAGE, f"{path} was not run: {problem}")
         _run_as_main(tree, absolute)
     except KeyboardInterrupt as error:  # The text of a `RunInterrupted` says whether the run is complete.
-        _fail(arguments, INTERRUPTED, f"{path}: {str(error) or 'interrupted'}")
+        exit_with_error(arguments, INTERRUPTED, f"{path}: {str(error) or 'interrupted'}")
     except Exception as error:
         if sys.flags.dev_mode:
             raise
-        _write_error(absolute, arguments, f"{_location(error, absolute)}: {type(error).__name__}")
+        _write_error(absolute, arguments, f"{error_location(error, absolute)}: {type(error).__name__}")
         is_usage = isinstance(error, (InventoryError, SyntaxError, ImportError))
-        _fail(arguments, USAGE if is_usage else UNCAUGHT_EXCEPTION, *_describe(error, absolute).split("\n"))
+        text = str(error) if isinstance(error, NornirEtcdError) else describe_error(error, absolute)
+        exit_with_error(arguments, USAGE if is_usage else UNCAUGHT_EXCEPTION, *text.split("\n"))
     # This is checked afterwards, because a module that the file imports may call `script`, which exits.
     if runs_nothing(tree):
-        _fail(arguments, USAGE, f"{path}: the file starts no runbook; {script_remedy(tree)}")
+        exit_with_error(arguments, USAGE, f"{path}: the file starts no runbook; {script_remedy(tree)}")
 
 
 def _write_error(path: Path, arguments: Sequence[str], error: str) -> None:
@@ -77,9 +78,7 @@ def _parse(path: Path) -> ast.Module:
         raise InventoryError(f"{path}: the file does not exist{_missing_file_hint(path)}") from error
     except OSError as error:
         raise InventoryError(f"{path}: cannot be read: {error.strerror}") from error
-    if b"\0" in source:
-        raise InventoryError(f"{path}: expected Python code, found binary data or UTF-16; save it as UTF-8")
-    return ast.parse(source, str(path))
+    return parse_source(source, path)
 
 
 def _missing_file_hint(path: Path) -> str:
@@ -106,31 +105,8 @@ def _run_as_main(tree: ast.Module, path: Path) -> None:
     exec(code, vars(module))  # noqa: S102 - the user has asked for this
 
 
-def _describe(error: Exception, script: Path) -> str:
-    """Return the message for an exception that has ended a script."""
-    if isinstance(error, NornirEtcdError):
-        return str(error)
-    if isinstance(error, SyntaxError) and error.filename:
-        return f"{error.filename}: line {error.lineno or 1}: {type(error).__name__}: {error.msg}"
-    location = _location(error, script)
-    # If the name has a dot, the package is installed and only lacks that submodule.
-    if isinstance(error, ModuleNotFoundError) and error.name and "." not in error.name:
-        # The package's name is not guessed: a package with the module's name may be an unrelated one.
-        remedy = f"install its package with `{install_command('PACKAGE')}`"
-        return f"{location}: the module {error.name} is missing; {remedy}"
-    return f"{location}: {type(error).__name__}: {one_line(error)}; set PYTHONDEVMODE=1 to see the traceback"
-
-
-def _location(error: Exception, script: Path) -> str:
-    """Return the innermost line of a traceback that is in the script, or in a file beside it."""
-    folders = {script.parent, script.resolve().parent}
-    for frame in reversed(traceback.extract_tb(error.__traceback__)):
-        if Path(frame.filename).parent in folders:
-            return f"{frame.filename}: line {frame.lineno}"
-    return str(script)
-
-
-def _fail(arguments: Sequence[str], code: int, *lines: str) -> NoReturn:
+def exit_with_error(arguments: Sequence[str], code: int, *lines: str) -> NoReturn:
+    """Print errors and exit, in the style that the arguments ask for. No parser has read them yet."""
     guard_streams()
     is_nagios = "--exit-style=nagios" in arguments or ("--exit-style", "nagios") in pairwise(arguments)
     raise SystemExit(prompts.print_failure("nagios" if is_nagios else "default", code, *lines))

@@ -41,7 +41,7 @@ class RunOutputs:
     def __init__(self, runbook: Callable[..., Report], session: CommonOptions, values: Mapping[str, Any]) -> None:
         self.stream: JsonLinesWriter | None = None
         self.has_report = False
-        self._name: str = getattr(runbook, "command_name", runbook.__name__)
+        self._name: str = getattr(runbook, "command_name", getattr(runbook, "runbook_name", runbook.__name__))
         self._session = session
         # A signal may come while the run has changed the working directory.
         self._paths = {path: path.absolute() for path in session.output or []}

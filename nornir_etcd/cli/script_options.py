@@ -10,10 +10,10 @@ from typing import Any
 import typer
 from typer.main import get_command
 
-from nornir_etcd.cli.script_calls import ScriptCall, calls_of
-from nornir_etcd.cli.script_names import Script
 from nornir_etcd.cli.script_source import script_remedy, stub_of_script
 from nornir_etcd.cli.wrong_usage import parse_leniently
+from nornir_etcd.runbooks.custom.files.calls import ScriptCall, calls_of
+from nornir_etcd.runbooks.custom.files.names import Script
 
 _OPTION = re.compile(r"--[A-Za-z][\w-]*|-[A-Za-z]")
 

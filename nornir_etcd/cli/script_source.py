@@ -13,12 +13,12 @@ from typing import Any
 import typer
 
 from nornir_etcd.cli.command import command
-from nornir_etcd.cli.script_calls import ScriptCall, calls_of, is_runbook_decorator, own_name
-from nornir_etcd.cli.script_names import Script, SourceFile
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.runbooks import catalogue
 from nornir_etcd.runbooks.arguments import Option
 from nornir_etcd.runbooks.custom.decorator import Runbook, Steps, runbook
+from nornir_etcd.runbooks.custom.files.calls import ScriptCall, calls_of, is_runbook_decorator, own_name
+from nornir_etcd.runbooks.custom.files.names import Script, SourceFile
 from nornir_etcd.util import textfile
 
 _DEFINITIONS = (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)

@@ -28,6 +28,7 @@ from nornir_etcd.engine.inventory import check_selection, clusters_in, host_name
 from nornir_etcd.engine.isolation import is_within_dry_run
 from nornir_etcd.engine.machines import shared_machines
 from nornir_etcd.engine.mistakes import check_access, common_refusal
+from nornir_etcd.engine.notebook import with_user
 from nornir_etcd.engine.options import FleetOptions, RunOptions
 from nornir_etcd.engine.workers import ProcessWorkers
 from nornir_etcd.exceptions import InventoryError
@@ -57,8 +58,8 @@ def run_clusters(command: Command, nr: Nornir, options: RunOptions) -> Report:
         RunInterrupted: the program was asked to stop during the run.
     """
     options = options.with_arguments(command.implies)
-    with interruptible() as interruption:
-        report = _run_clusters(command, nr, options, interruption)
+    with interruptible() as interruption, with_user(nr, options) as (shown, asking):
+        report = _run_clusters(command, shown, asking, interruption)
     raise_if_requested(interruption, report)
     return report
 

@@ -16,7 +16,7 @@ For example, the inventory has a new host master-4:
 3. One round adds the learner, and later rounds start and promote it. If their plan is refused, the learner is removed.
 4. The last observation is compared with the first. If a member was healthy and no longer is, the run fails.
 
-The methods are generators that yield around each member's turn, so that a user's runbook can run its tasks there.
+The methods are generators that yield between waves, so that a user's runbook can run its tasks there.
 """
 
 import time
@@ -31,7 +31,8 @@ from nornir_etcd.apply.deployment.writable import check_files_writable
 from nornir_etcd.apply.gate import RESTART_ACTIONS
 from nornir_etcd.apply.locks.cluster import ClusterLocks, cluster_locks, hold_refusal
 from nornir_etcd.apply.steps import ApplyContext
-from nornir_etcd.apply.turns import Turn, list_in_turns, run_to_end
+from nornir_etcd.apply.stops import Stop, run_to_end
+from nornir_etcd.apply.turns import list_in_turns
 from nornir_etcd.apply.waves import JOIN_ACTIONS, apply_in_turns, plan_and_run_rollback
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.context import RunContext
@@ -72,12 +73,14 @@ class ChangeRunner:
         planner: the command's planner.
         locks: the locks that the run has taken.
         confirmed: the kind and subject of each confirmation that the operator has given, so that none is asked twice.
+        is_stepwise: whether the caller may wait before any wave, and not only around the members' turns.
     """
 
     command: Command
     planner: Planner
     locks: ClusterLocks = field(default_factory=lambda: ClusterLocks({}))
     confirmed: set[tuple[str, str]] = field(default_factory=set)
+    is_stepwise: bool = False
 
     def run(self, nr: Nornir, cluster: Cluster, run: RunContext) -> ClusterProgress:
         """Prepare and carry out the command without pausing between members. Return the input for the report."""
@@ -111,13 +114,13 @@ class ChangeRunner:
             planned, findings = self.make_plan(situation)
         return ClusterProgress(situation, planned if run.dry_run else self._confirm(run, planned), findings)
 
-    def carry_out(self, prepared: ClusterProgress) -> Generator[Turn, None, ClusterProgress]:
-        """Lock, plan again and apply; in a dry run, list the steps. Yield before and after each member's turn."""
+    def carry_out(self, prepared: ClusterProgress) -> Generator[Stop, None, ClusterProgress]:
+        """Lock, plan again and apply; in a dry run, list the steps. Yield the stops between waves."""
         situation = prepared.situation
         run = situation.run
         if run.dry_run:
             listed = yield from list_in_turns(situation.cluster, prepared.plan)
-            return self._conclude(replace(prepared, applied=listed))
+            return self._conclude(replace(prepared, applied=listed, notes=listed.notes))
         deadline = time.monotonic() + run.options.lock_seconds
         progress = yield from self._attempt(prepared)
         while progress.is_locked_out and time.monotonic() < deadline and not run.interrupted():
@@ -167,7 +170,7 @@ class ChangeRunner:
                 self.confirmed.add((consent.kind, consent.subject))
         return Plan(refusals=tuple(refusals), notes=planned.notes) if refusals else planned
 
-    def _attempt(self, prepared: ClusterProgress) -> Generator[Turn, None, ClusterProgress]:
+    def _attempt(self, prepared: ClusterProgress) -> Generator[Stop, None, ClusterProgress]:
         situation = prepared.situation
         if not prepared.plan.steps:
             return prepared
@@ -206,10 +209,12 @@ class ChangeRunner:
 
     def _context(self, situation: Situation) -> ApplyContext:
         return apply_context_for(situation, self.locks.lost)._replace(
-            lost_for_repair=self.locks.lost_for_repair, announce_restart=self.locks.announce_restart
+            lost_for_repair=self.locks.lost_for_repair,
+            announce_restart=self.locks.announce_restart,
+            is_stepwise=self.is_stepwise,
         )
 
-    def _apply_rounds(self, before: Situation) -> Generator[Turn, None, ClusterProgress]:
+    def _apply_rounds(self, before: Situation) -> Generator[Stop, None, ClusterProgress]:
         """Plan and apply until there are no differences, a step fails or the operator stops the run."""
         deep = self._checks_deeply
         situation = read_again(self.command, before, deep=self.command.deep == "always")

@@ -6,6 +6,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from nornir.core import Nornir
     from nornir.core.inventory import Inventory
 
@@ -66,6 +68,8 @@ class Command(NamedTuple):
         checks: the checks to run at the end.
         notes: functions that return further lines for the report.
         describes_backups: whether the notes give the ages of the newest backup and of the last test restore.
+        adds_to_report: a function that gets the cluster's report and the last situation, and returns the final report.
+        loads: a function that loads a user's code from the workspace's folder. A worker calls it first.
         sequence: a function that processes each cluster in place of `one_cluster.run_default_sequence`, with the same
             arguments.
         instead: a function from `plan.instructions` that returns manual steps, for a cluster that the command cannot
@@ -88,6 +92,8 @@ class Command(NamedTuple):
     checks: tuple[Callable[[ClusterFacts], Iterable[Finding]], ...] = ()
     notes: tuple[Callable[[ClusterState], Iterable[str]], ...] = ()
     describes_backups: bool = False
+    adds_to_report: Callable[[ClusterReport, Situation], ClusterReport] | None = None
+    loads: Callable[[Path], object] | None = None
     sequence: Callable[[Command, Nornir, Inventory, Cluster, RunContext], ClusterReport] | None = None
     instead: Callable[[DesiredState, ClusterState], str] | None = None
 

@@ -105,6 +105,7 @@ def run_side_by_side(  # noqa: PLR0913 - what runs, where, and in which order
                 break
             # The wait has a timeout, because Python handles a signal that arrives just before a wait only afterwards.
             wait(running, timeout=0.5, return_when=FIRST_COMPLETED)
+            run.options.fleet.while_waiting()
             waiting.extend(running.pop(future) for future in _cancel_if_interrupted(running, run))
             for future in [future for future in running if future.done()]:
                 report = workers.report(running[future], future)

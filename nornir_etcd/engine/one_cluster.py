@@ -3,21 +3,18 @@
 import logging
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import replace
 from datetime import datetime, timezone
 
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
-from nornir_etcd.checks.data import backups
-from nornir_etcd.engine.backup_ages import start_reading_backups
+from nornir_etcd.apply.stops import run_to_end
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.isolation import isolated_nornir
 from nornir_etcd.engine.leaving import leaving_hosts_to_read
-from nornir_etcd.engine.nights import read_night
 from nornir_etcd.engine.outcome import cluster_report
-from nornir_etcd.engine.reading import read_cluster, read_encryption_state
+from nornir_etcd.engine.reading import read_for_checks
 from nornir_etcd.engine.situation import ClusterProgress
 from nornir_etcd.exceptions import NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
@@ -70,12 +67,7 @@ def run_cluster(command: Command, nr: Nornir, cluster: Cluster, run: RunContext)
 
         progress = ChangeRunner(command, command.plans).run(nr, cluster, run)
     else:
-        checks_backups = backups.check in command.checks and cluster.declared
-        night = read_night(nr, cluster) if checks_backups else None
-        ages = start_reading_backups(cluster, run.stores, needed=bool(night)) if checks_backups else None
-        situation = read_cluster(command, nr, cluster, run, deep=command.deep != "never")
-        situation = replace(situation, backups=ages and ages(), night=night)
-        progress = ClusterProgress(read_encryption_state(command, situation))
+        progress = ClusterProgress(run_to_end(read_for_checks(command, nr, cluster, run)))
     return cluster_report(command, progress)
 
 

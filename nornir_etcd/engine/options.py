@@ -107,6 +107,10 @@ class FindingFilter(NamedTuple):
     min_severity: MinSeverity | None = None
 
 
+def _do_nothing() -> None:
+    """Do nothing. Unlike a lambda, this function can be sent to a worker."""
+
+
 class FleetOptions(NamedTuple):
     """The options for running a command on many clusters. They are never sent to workers.
 
@@ -116,6 +120,7 @@ class FleetOptions(NamedTuple):
         canary: the number of clusters that must be changed without problems before further clusters start.
         batch: the number of clusters that start together; 0 for no batches.
         max_failures: the number of clusters that may fail or have problems without stopping the run.
+        while_waiting: a function that the caller's thread calls regularly while the clusters run.
     """
 
     executor: Executor | None = None
@@ -123,6 +128,7 @@ class FleetOptions(NamedTuple):
     canary: int = 0
     batch: int = 0
     max_failures: int = 0
+    while_waiting: Callable[[], None] = _do_nothing
 
 
 class RunOptions(NamedTuple):

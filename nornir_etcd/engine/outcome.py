@@ -1,9 +1,10 @@
 """Checks a cluster at the end of a run, and makes its report."""
 
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from dataclasses import replace
 from datetime import datetime, timedelta, timezone
 
+from nornir_etcd.apply.stops import Stop, run_to_end
 from nornir_etcd.checks import KINDS, SUBJECTS, cis, plugins, restarting, waivers
 from nornir_etcd.checks.absence import with_absence
 from nornir_etcd.checks.causes import RANKS, with_causes
@@ -42,6 +43,11 @@ from nornir_etcd.signers.store import store_of
 
 def cluster_report(command: Command, progress: ClusterProgress) -> ClusterReport:
     """Run the command's final checks, and return the cluster's report."""
+    return run_to_end(check_and_report(command, progress))
+
+
+def check_and_report(command: Command, progress: ClusterProgress) -> Generator[Stop, None, ClusterReport]:
+    """Like `cluster_report`, but yield before each topic's checks."""
     if progress.is_unsupported:
         command = command._replace(checks=(), notes=())
     progress = replace(progress, situation=_read_backups_if_empty(progress.situation))
@@ -51,7 +57,7 @@ def cluster_report(command: Command, progress: ClusterProgress) -> ClusterReport
         refusals = refusals_for_absence(progress.plan.refusals, absence, progress.situation.cluster.name)
         progress = replace(progress, plan=progress.plan._replace(refusals=refusals))
     is_only_planned = progress.situation.run.dry_run and command.plans is not None
-    findings = [] if is_only_planned else _final_findings(command, progress.situation)
+    findings = [] if is_only_planned else (yield from _final_findings(command, progress.situation))
     situation = progress.situation
     now = datetime.now(tz=timezone.utc)
     cluster = situation.cluster
@@ -81,7 +87,8 @@ def cluster_report(command: Command, progress: ClusterProgress) -> ClusterReport
         controls=cis.controls(situation.run.selection.controls, selected, situation.run.selection.left_out),
     )
     report = report.model_copy(update={"renewal_due_at": _renewal_due_at(report, situation, now)})
-    return with_harm(report, progress.harm)
+    report = with_harm(report, progress.harm)
+    return command.adds_to_report(report, situation) if command.adds_to_report else report
 
 
 def _restored_backup(situation: Situation) -> str:
@@ -117,8 +124,11 @@ def _read_backups_if_empty(situation: Situation) -> Situation:
     return situation
 
 
-def _final_findings(command: Command, situation: Situation) -> list[Finding]:
-    findings = [finding for check in command.checks for finding in check(situation.evidence)]
+def _final_findings(command: Command, situation: Situation) -> Generator[Stop, None, list[Finding]]:
+    findings: list[Finding] = []
+    for index, check in enumerate(command.checks):
+        yield Stop(command.checks[index:])
+        findings += check(situation.evidence)
     if situation.run.selection.check:
         kinds = [kind for check in command.checks if isinstance(check, Checks) for kind in check.kinds]
         findings += unchecked_findings(findings, kinds, situation.evidence)

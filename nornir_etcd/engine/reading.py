@@ -1,15 +1,19 @@
 """Observes a cluster for a command: first the standard observation, then the command's own `reads`."""
 
+from collections.abc import Callable, Generator
 from dataclasses import replace
 
 from nornir.core import Nornir
 
+from nornir_etcd.apply.stops import Stop
 from nornir_etcd.checks.certificates import exposure
-from nornir_etcd.checks.data import encryption
+from nornir_etcd.checks.data import backups, encryption
 from nornir_etcd.checks.members.data import HASH_CODE
+from nornir_etcd.engine.backup_ages import start_reading_backups
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.comparison import compare_snapshots
 from nornir_etcd.engine.context import RunContext
+from nornir_etcd.engine.nights import read_night
 from nornir_etcd.engine.situation import Situation, desired_state
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ApiServerState, ClusterObservation
@@ -74,7 +78,31 @@ def read_again(command: Command, before: Situation, *, deep: bool) -> Situation:
     return read_cluster(command, before.nr, before.cluster, before.run, deep=deep, before=before)
 
 
-def read_encryption_state(command: Command, situation: Situation) -> Situation:
+def read_for_checks(
+    command: Command, nr: Nornir, cluster: Cluster, run: RunContext
+) -> Generator[Stop, None, Situation]:
+    """Make the readings of a command that only checks, and yield before each."""
+    yield Stop((read_backups, read_cluster, read_encryption))
+    with_backups = read_backups(command, nr, cluster, run)
+    yield Stop((read_cluster, read_encryption))
+    situation = with_backups(read_cluster(command, nr, cluster, run, deep=command.deep != "never"))
+    yield Stop((read_encryption,))
+    return read_encryption(command, situation)
+
+
+def read_backups(command: Command, nr: Nornir, cluster: Cluster, run: RunContext) -> Callable[[Situation], Situation]:
+    """Read the record of the last `nightly` run, and begin to read the newest backups in a thread.
+
+    They are only read if the command checks backups. The returned function adds them to a situation.
+    """
+    if backups.check not in command.checks or not cluster.declared:
+        return lambda situation: situation
+    night = read_night(nr, cluster)
+    newest = start_reading_backups(cluster, run.stores, needed=bool(night))
+    return lambda situation: replace(situation, backups=newest(), night=night)
+
+
+def read_encryption(command: Command, situation: Situation) -> Situation:
     """Add the API servers' keys and a sample of values to the situation.
 
     They are only read if a check of encryption will run, and a member's host has an API server.

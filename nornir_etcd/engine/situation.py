@@ -53,6 +53,7 @@ class Situation:
         blocked: refusals from the command's `reads`. If there are any, the planner is not called.
         notes: notes for the operator from the command's `reads` and `asks`.
         keeps_releases: whether the checks accept the previous release on a member that is not upgraded yet.
+        is_maintained: whether the run does all maintenance that it can, so that the checks must not advise it.
         backups: the newest backups; None if the store was not read.
         night: the workspace's record of the last `nightly` run; None if there is none, or it was not read.
         encryption: the API servers' keys and a sample of values; None if they were not read.
@@ -68,6 +69,7 @@ class Situation:
     blocked: tuple[Refusal, ...] = ()
     notes: tuple[str, ...] = ()
     keeps_releases: bool = False
+    is_maintained: bool = False
     backups: Maybe[NewestBackups] | None = None
     night: NightRecord | None = None
     encryption: EncryptionState | None = None
@@ -130,6 +132,7 @@ class Situation:
             left_out=skipped_codes,
             has_selection=bool(self.run.selection.check),
             encryption=self.encryption,
+            is_maintained=self.is_maintained,
         )
 
     def _last_night(self) -> NightRecord | None:

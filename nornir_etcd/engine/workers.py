@@ -229,7 +229,10 @@ def _load_job(job: Job) -> tuple[Nornir, Cluster, dict[str, str]]:
         Hosts({name: inventory.hosts[name] for name in job.hosts}), inventory.groups, inventory.defaults
     )
     cluster = clusters_in(job_inventory, job.run.options.overrides)[0][0]
-    texts = templates(workspace_folder(inventory.defaults.data))
+    workspace = workspace_folder(inventory.defaults.data)
+    texts = templates(workspace)
+    if job.command.loads:  # The user's code may declare checks, which the digests cover.
+        job.command.loads(workspace)
     if differing := [
         name for name, digest in _digests(cluster, job_inventory, texts).items() if job.digests[name] != digest
     ]:

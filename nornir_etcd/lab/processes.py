@@ -18,6 +18,8 @@ from nornir_etcd.lab.machine import LabError, attempts
 MARKER = "NORNIR_ETCD_LAB"
 CGROUPS = Path("/sys/fs/cgroup")
 TOP_CGROUP = "nornir-etcd-lab"
+PROCESSOR_SHARES = 6
+"""How many times the default share of a busy processor the hosts of all labs get in tests."""
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 
@@ -88,3 +90,21 @@ def _remove_unused(cgroup: Path) -> None:
             if (freezer := Path(directory, "freezer.state")).exists():
                 freezer.write_text("THAWED", encoding="ascii")
             Path(directory).rmdir()
+
+
+def share_processor() -> None:
+    """Give the hosts more than one share. The weight goes with their cgroup, when a lab ends and no other uses it.
+
+    All members, and all else on hosts with systemd, are together one cgroup, while each session of a test gets a share
+    of its own, whatever its nice value (sched(7), "The autogroup feature"). With one share, a healthy member took more
+    than 3 s for a read.
+    """
+    if (CGROUPS / "cpu").exists():  # cgroup v1
+        path = CGROUPS / "cpu" / TOP_CGROUP / "cpu.shares"
+        share = 1024
+    else:
+        path = CGROUPS / TOP_CGROUP / "cpu.weight"
+        share = 100
+    with contextlib.suppress(OSError):  # The machine has no such controller, or the last other lab has just ended.
+        path.parent.mkdir(exist_ok=True)
+        path.write_text(str(PROCESSOR_SHARES * share), encoding="ascii")

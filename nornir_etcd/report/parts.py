@@ -35,6 +35,7 @@ def merge_reports(parts: Sequence[ClusterReport], state: ClusterReport, notes: S
         "notes": list(dict.fromkeys([*(note for report in parts for note in report.notes), *notes, *state.notes])),
         "error": "; ".join(dict.fromkeys(report.error for report in reports if report.error)),
         "setbacks": list(dict.fromkeys(incident for report in reports for incident in report.setbacks)),
+        "runbook_files": [file for report in parts for file in report.runbook_files],
         "usage": next((report.usage for report in parts if report.usage), None),
         "objects": [row for rows in objects for row in rows] if objects else None,
         "backup": _newest_backup(parts, state),
@@ -61,6 +62,14 @@ def _overall_outcome(reports: Sequence[ClusterReport]) -> Outcome:
     if changed:
         return Outcome.CHANGED
     return next((outcome for outcome in (Outcome.REFUSED, Outcome.PLANNED) if outcome in outcomes), Outcome.UNCHANGED)
+
+
+def outcome_of_tasks(steps: Sequence[StepReport]) -> Outcome:
+    """Return the outcome of a part that has only a user's tasks. The merged report decides whether it is a change."""
+    statuses = {step.status for step in steps}
+    if StepStatus.FAILED in statuses:
+        return Outcome.FAILED
+    return Outcome.PLANNED if StepStatus.PLANNED in statuses else Outcome.CHECKED
 
 
 def merge_runbook_reports(parts: Sequence[ClusterReport], notes: Sequence[str], *, reads_only: bool) -> ClusterReport:

@@ -26,17 +26,20 @@ _Arguments = ParamSpec("_Arguments")
 
 
 def builtin_command(
-    name: str, *, extra_options: Collection[str] = ()
+    name: str, *, extra_options: Collection[str] = (), files: Mapping[str, str] = {}
 ) -> Callable[[Callable[_Arguments, "Report"]], Callable[_Arguments, "Report"]]:
     """Return the decorator that declares a function as a command of this package.
 
     Args:
         name: the command's words on the command line and in reports, such as "certs renew".
         extra_options: fields of `cli.options.CommonOptions` that it gets besides those that its arguments imply.
+        files: the files in a workspace's runbooks/ that can take its place on the command line, the preferred one
+            first. Each has the name of the command that its `options_of` must name.
     """
 
     def declare(function: Callable[_Arguments, "Report"]) -> Callable[_Arguments, "Report"]:
-        vars(function).update(command_name=name, extra_options=extra_options)
+        options = (*extra_options, "builtin") if files else extra_options
+        vars(function).update(command_name=name, extra_options=options, runbook_files=files)
         return with_arguments(function)
 
     return declare

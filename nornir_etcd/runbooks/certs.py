@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command("certs")
+@builtin_command("certs", files={"certs.py": "certs"})
 def certs(
     nr: "Nornir",
     *,

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command("certs renew")
+@builtin_command("certs renew", files={"certs_renew.py": "certs_renew", "certs.py": "certs"})
 def certs_renew(
     nr: "Nornir",
     *,

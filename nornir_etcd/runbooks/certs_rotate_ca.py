@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command("certs rotate-ca")
+@builtin_command("certs rotate-ca", files={"certs_rotate_ca.py": "certs_rotate_ca"})
 def certs_rotate_ca(
     nr: "Nornir",
     *,

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command("deploy")
+@builtin_command("deploy", files={"deploy.py": "deploy"})
 def deploy(
     nr: "Nornir",
     *,

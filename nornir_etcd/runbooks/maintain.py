@@ -26,7 +26,7 @@ AcceptPause = Annotated[bool, Option("Allow pausing a cluster of one or two memb
 AcceptRestart = Annotated[bool, Option("Allow restarting older etcd releases to defragment them, even if not full.")]
 
 
-@builtin_command("maintain", extra_options=SCHEDULER_OPTIONS)
+@builtin_command("maintain", extra_options=SCHEDULER_OPTIONS, files={"maintain.py": "maintain"})
 def maintain(
     nr: "Nornir",
     *,

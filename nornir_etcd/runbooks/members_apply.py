@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command("members apply")
+@builtin_command("members apply", files={"members.py": "members_apply"})
 def members_apply(
     nr: "Nornir",
     *,

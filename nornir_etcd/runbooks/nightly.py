@@ -41,6 +41,7 @@ def nightly(
     ] = None,
     accept_downtime: AcceptPause = False,
     accept_restart: AcceptRestart = False,
+    builtin: Annotated[bool, Option("Renew and maintain without your files in runbooks/.")] = False,
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command("upgrade")
+@builtin_command("upgrade", files={"upgrade.py": "upgrade"})
 def upgrade(
     nr: "Nornir",
     *,

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@builtin_command("verify")
+@builtin_command("verify", files={"verify.py": "verify"})
 def verify(
     nr: "Nornir",
     *,

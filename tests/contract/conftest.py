@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.lab import LabError, debian
-from tests.needs import cannot_run
+from nornir_etcd.testing import cannot_run
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -15,9 +15,10 @@ from nornir_etcd.etcd.versions import DEFRAGMENT, Version, has_feature, parse_ve
 from nornir_etcd.lab import archives, debian
 from nornir_etcd.lab.machine import LabError, replace_file
 from nornir_etcd.lab.registry_storage import PROGRAM_DIRECTORY, RegistryStorage
+from nornir_etcd.testing import cannot_run
 from tests.contract.etcd_cluster import etcd_binary
 from tests.effort import TRIES
-from tests.needs import archive_folder, cannot_run
+from tests.needs import archive_folder
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -11,9 +11,9 @@ import pytest
 import yaml
 
 from nornir_etcd.deployment.runtimes.identity import STATIC_PODS
+from nornir_etcd.testing import lab_for_tests
 from nornir_etcd.util.shell_scripts import load_scripts
 from tests.contract.releases import DEBIAN
-from tests.lab.conftest import lab_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -32,7 +32,7 @@ MANIFESTS_OWN = {"labels", "annotations"}
 
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Lab]:
-    with lab_of("-crictl", hosts=1) as made:
+    with lab_for_tests("-crictl", hosts=1) as made:
         yield made
 
 

@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.observe.scripts.processes import ANY_ETCD
+from nornir_etcd.testing import need_root
 from nornir_etcd.util.shell_scripts import load_scripts
 from tests.contract.etcd_cluster import EtcdCluster, Node, loopback_addresses
 from tests.effort import SHELLS
-from tests.lab.conftest import need_root
 from tests.lab.namesakes import AS_NOBODY
 from tests.unit.observe.scripts.hosts import command_of
 

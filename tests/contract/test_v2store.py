@@ -19,10 +19,10 @@ import pytest
 from nornir_etcd.etcd.versions import WITHOUT_V2, Version
 from nornir_etcd.observe import disks
 from nornir_etcd.ssh.result import CompletedScript
+from nornir_etcd.testing import need_root
 from nornir_etcd.unknown import Unknown
 from tests.contract.etcd_cluster import EtcdCluster, Node, loopback_addresses
 from tests.contract.releases import ARCHIVES, newer_patch, programs, version_of
-from tests.lab.conftest import need_root
 
 if TYPE_CHECKING:
     from nornir_etcd.unknown import Maybe

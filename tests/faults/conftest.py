@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.faults.faults import Faults
-from tests.lab.conftest import fresh_lab, hosts_with_systemd, lab, systemd_lab
+from tests.lab.conftest import fresh_lab, lab, systemd_lab
 from tests.lab.workspace import Workspace
 
 if TYPE_CHECKING:
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     from nornir_etcd.lab import Lab
 
-__all__ = ["fresh_lab", "hosts_with_systemd", "lab", "systemd_lab"]
+__all__ = ["fresh_lab", "lab", "systemd_lab"]
 
 
 @pytest.fixture

@@ -21,7 +21,7 @@ from nornir_etcd.backups.archive import fetch, save_archive
 from nornir_etcd.backups.folder import RESERVE_BYTES, FolderStore
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.settings import Settings
-from tests.lab.conftest import need_root
+from nornir_etcd.testing import need_root
 from tests.mentions import Mentions
 from tests.unit.backups.samples import database, manifest, sources, stored
 from tests.unit.cli.workspaces import CONFIG, HOSTS

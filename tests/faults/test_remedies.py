@@ -12,13 +12,13 @@ import pytest
 from cryptography import x509
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
+from nornir_etcd.lab.reset import wipe_hosts
 from nornir_etcd.pki.authority import make_authority
 from nornir_etcd.pki.certificate import describe
 from tests.contract.releases import newer_patch
 from tests.faults.advice import NeedsPerson, follow, problems
 from tests.faults.any_cluster import KINDS, AnyCluster, key_pem, new_key, signed
 from tests.faults.faults import NODES
-from tests.lab.conftest import fresh
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -299,12 +299,12 @@ REPAIRED: dict[str, AnyCluster] = {}
 
 @pytest.mark.parametrize(("kind", "name"), CASES)
 def test_the_advice_removes_a_fault(
-    hosts_with_systemd: Lab, tmp_path_factory: pytest.TempPathFactory, kind: str, name: str
+    etcd_lab: Lab, tmp_path_factory: pytest.TempPathFactory, kind: str, name: str
 ) -> None:
     cluster = REPAIRED.pop(kind, None)
     REPAIRED.clear()
-    if cluster is None or cluster.lab is not hosts_with_systemd:
-        cluster = AnyCluster(fresh(hosts_with_systemd), kind, tmp_path_factory.mktemp(kind))
+    if cluster is None or cluster.lab is not etcd_lab:
+        cluster = AnyCluster(wipe_hosts(etcd_lab), kind, tmp_path_factory.mktemp(kind))
         assert problems(cluster.workspace.run("verify")) == []
         cluster.until("node-1", "put kept value")
     fault = FAULTS[name]
@@ -320,6 +320,6 @@ def test_the_advice_removes_a_fault(
     for node in NODES:
         assert cluster.run(node, f"{cluster.etcdctl(node)} get kept --print-value-only") == "value\n"
     served = describe(cluster.read(NODE, cluster.paths[NODE].certificate))
-    assert kind == "kubespray" or not served.is_valid_for(hosts_with_systemd.node("node-1").address)
+    assert kind == "kubespray" or not served.is_valid_for(etcd_lab.node("node-1").address)
     if name != "member_has_another_release":
         REPAIRED[kind] = cluster

@@ -10,11 +10,11 @@ import pytest
 from nornir_etcd.apply.undelete.api import KubernetesClient
 from nornir_etcd.apply.undelete.search.control_plane import find_control_plane
 from nornir_etcd.lab.kubernetes import control_plane
+from nornir_etcd.lab.processes import share_processor
 from nornir_etcd.ssh.tunnel import Tunnel
+from nornir_etcd.testing import lab_for_tests, need_root
 from tests.kubernetes.plane import HOSTS, Plane
 from tests.kubernetes.shop import Shop, encrypt
-from tests.lab.conftest import lab_of, need_root
-from tests.lab.processor import share_processor
 from tests.needs import kubernetes_programs
 
 if TYPE_CHECKING:
@@ -27,7 +27,7 @@ def plane(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Plane]:
     """Three hosts, or as many as an indirect parameter says."""
     need_root()
     hosts = getattr(request, "param", len(HOSTS))
-    with lab_of("-kubernetes", hosts=hosts, kubernetes=kubernetes_programs()) as lab:
+    with lab_for_tests("-kubernetes", hosts=hosts, kubernetes=kubernetes_programs()) as lab:
         share_processor()
         releases = [tag.partition("-")[0] for tag in lab.versions]
         request.node.user_properties += [("kubernetes", [lab.kubernetes_version.removeprefix("v")]), ("etcd", releases)]
@@ -38,7 +38,7 @@ def plane(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Plane]:
 def small(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Plane]:
     """One host, whose API server never compacts: the tests do that."""
     need_root()
-    with lab_of("-undelete", hosts=1, kubernetes=kubernetes_programs()) as lab:
+    with lab_for_tests("-undelete", hosts=1, kubernetes=kubernetes_programs()) as lab:
         share_processor()
         plane = Plane(lab, tmp_path_factory.mktemp("undelete"))
         control_plane.build(lab, version=plane.release, size=1)

@@ -11,12 +11,12 @@ import yaml
 
 from nornir_etcd.lab.kubernetes import control_plane
 from nornir_etcd.lab.provision import PAUSE_IMAGE
+from nornir_etcd.testing import cannot_run
 from tests.kubernetes.writer import ApiWriter
 from tests.lab.adoption import adopt
 from tests.lab.in_place import vary_group
 from tests.lab.releases import NO_UPGRADE, upgrade_paths
 from tests.lab.workspace import Run, Workspace
-from tests.needs import cannot_run
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -20,11 +20,10 @@ from nornir_etcd.engine.changes import STOPPED_NOTE
 from nornir_etcd.lab.provision import PAUSE_IMAGE
 from nornir_etcd.model.node import CORDON_ANNOTATION
 from nornir_etcd.tasks import shell
+from nornir_etcd.testing import lab_for_tests, need_root, require_own_pid_namespaces
 from tests.kubernetes.plane import COMMAND_TIMEOUT, HOSTS, Plane, eventually
 from tests.lab import workspace as labs
-from tests.lab.conftest import lab_of, need_root
 from tests.lab.own_runbooks import start
-from tests.lab.reboots import require_own_pid_namespaces
 from tests.mentions import Mentions
 from tests.needs import kubernetes_programs
 
@@ -53,7 +52,7 @@ def prepare(plane: Plane) -> None:
 @pytest.fixture(scope="module")
 def shared_plane(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Plane]:
     need_root()
-    with lab_of("-drain", kubernetes=kubernetes_programs()) as lab:
+    with lab_for_tests("-drain", kubernetes=kubernetes_programs()) as lab:
         plane = Plane(lab, tmp_path_factory.mktemp("drain"))
         prepare(plane)
         yield plane

@@ -12,13 +12,13 @@ from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
 from nornir_etcd.lab.clusters import kubeadm
 from nornir_etcd.lab.kubernetes import control_plane
+from nornir_etcd.testing import require_own_pid_namespaces
 from tests.faults.any_cluster import signed
 from tests.kubernetes.plane import HOSTS, NO_OUTAGE, Plane, eventually
 from tests.lab.adoption import wrong
 from tests.lab.databases import MIB, fragment, sizes
 from tests.lab.examples import reboot_example
 from tests.lab.in_place import vary_group
-from tests.lab.reboots import require_own_pid_namespaces
 from tests.lab.workspace import MANIFEST, PROGRAM
 
 pytestmark = pytest.mark.lab

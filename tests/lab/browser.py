@@ -19,7 +19,7 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from tests.needs import cannot_run
+from nornir_etcd.testing import cannot_run
 
 if TYPE_CHECKING:
     from collections.abc import Callable

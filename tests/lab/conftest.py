@@ -2,116 +2,56 @@
 
 from __future__ import annotations
 
-import os
 import shutil
-import subprocess
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
-from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import pytest
 from nornir.core.configuration import Config
 from nornir.core.inventory import ConnectionOptions, Host
 from nornir.core.plugins.connections import ConnectionPluginRegister
 
-from nornir_etcd.lab import Lab, LabError, provision
+from nornir_etcd.lab import Lab
+from nornir_etcd.lab.reset import wipe_hosts
 from nornir_etcd.ssh.session import CONNECTION_NAME, EtcdSsh
-from tests.contract.releases import need_debian
-from tests.lab.processor import share_processor
+from nornir_etcd.testing import lab_for_tests
 from tests.lab.users import NODES, PASSWORD, SHELLS, USER, Users
 from tests.lab.workspace import Workspace
-from tests.needs import archive_folder, cannot_run
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-PREFIX = "test-"
-
-
-def need_root() -> None:
-    """End a test that cannot create a lab."""
-    if os.geteuid() != 0:
-        cannot_run("test hosts need root, for their namespaces, mounts and interfaces")
-    if subprocess.run(["unshare", "--mount", "--net", "true"], capture_output=True, check=False).returncode:  # noqa: S607 - util-linux
-        cannot_run("test hosts need namespaces, which root may not create here; a container must be privileged")
-
-
-@contextmanager
-def lab_of(suffix: str = "", **hosts: Any) -> Iterator[Lab]:
-    """Create a lab, and remove it at the end. `hosts` are the arguments of `Lab`."""
-    made = Lab(f"{PREFIX}{os.getpid()}{suffix}", until_exit=True, etcd_archives=archive_folder(), **hosts)
-    need_root()
-    need_debian()
-    try:
-        provision.check_programs(docker=made.docker > 0, systemd=made.systemd)
-    except LabError as error:
-        cannot_run(str(error))
-    try:
-        made.up()
-        share_processor()
-        yield made
-    finally:
-        made.down()
-
 
 @pytest.fixture(scope="session")
 def lab() -> Iterator[Lab]:
     """A lab of three hosts for the whole run."""
-    with lab_of() as made:
+    with lab_for_tests() as made:
         yield made
 
 
 @pytest.fixture
 def fresh_lab(lab: Lab) -> Lab:
     """The lab with every host switched on, wiped, and its kubelet quick."""
-    return fresh(lab)
-
-
-def fresh(lab: Lab) -> Lab:
-    """Switch every host on, wipe it and make its kubelet quick."""
-    names = [node.name for node in lab.nodes]
-    for name in ("registry", *names):
-        if not lab.is_running(name):
-            lab.start(name)
-    with ThreadPoolExecutor() as pool:
-        list(pool.map(partial(_wipe, lab), names))
-    lab.set_delay("0.2")
-    share_processor()  # another lab may have ended
-    return lab
-
-
-def _wipe(lab: Lab, name: str) -> None:
-    """Wipe a host, even if a test that has failed has left its kubelet paused. Otherwise all later tests would fail."""
-    lab.run(name, "pkill -CONT -x kubelet", check=False)
-    lab.wipe(name)
+    return wipe_hosts(lab)
 
 
 @pytest.fixture(scope="module")
 def wide_lab() -> Iterator[Lab]:
     """A lab of five hosts."""
-    with lab_of("-wide", hosts=5) as made:
+    with lab_for_tests("-wide", hosts=5) as made:
         yield made
 
 
 @pytest.fixture
 def wiped_wide_lab(wide_lab: Lab) -> Lab:
     """Those five with every host switched on and empty, and its kubelet quick."""
-    return fresh(wide_lab)
-
-
-@pytest.fixture(scope="module")
-def hosts_with_systemd() -> Iterator[Lab]:
-    """A lab of three hosts with a real systemd."""
-    with lab_of("-units", systemd=True) as made:
-        yield made
+    return wipe_hosts(wide_lab)
 
 
 @pytest.fixture
-def systemd_lab(hosts_with_systemd: Lab) -> Lab:
-    """Those three, switched on and empty."""
-    return fresh(hosts_with_systemd)
+def systemd_lab(etcd_lab: Lab) -> Lab:
+    """Three hosts with a real systemd, switched on and empty."""
+    return wipe_hosts(etcd_lab)
 
 
 @pytest.fixture

@@ -6,10 +6,10 @@ import sys
 from typing import TYPE_CHECKING, Any
 
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
+from nornir_etcd.testing import require_own_pid_namespaces
 from tests.contract.releases import programs
 from tests.faults.faults import NODES
 from tests.lab import workspace as labs
-from tests.lab.reboots import require_own_pid_namespaces
 from tests.lab.workspace import Workspace
 from tests.unit.program import ROOT
 

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
+from nornir_etcd.testing import lab_for_tests
 from tests.contract.releases import programs
-from tests.lab.conftest import lab_of
 from tests.lab.workspace import Workspace
 
 if TYPE_CHECKING:
@@ -29,7 +29,7 @@ NO_KUBERNETES = (
 @pytest.fixture(scope="module")
 def machines() -> Iterator[Lab]:
     """A lab of three hosts with systemd."""
-    with lab_of("-services", systemd=True) as made:
+    with lab_for_tests("-services", systemd=True) as made:
         yield made
 
 

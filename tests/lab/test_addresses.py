@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.lab.clusters import KINDS
-from tests.lab.conftest import lab_of
+from nornir_etcd.testing import lab_for_tests
 from tests.lab.in_place import adopted
 from tests.lab.membership import move
 from tests.lab.workspace import ETCDCTL, Workspace
@@ -24,7 +24,7 @@ pytestmark = pytest.mark.lab
 @pytest.fixture
 def own_lab(request: pytest.FixtureRequest) -> Iterator[Lab]:
     """A lab of its own: other tests need the addresses of theirs."""
-    with lab_of("-moved", hosts=request.param) as made:
+    with lab_for_tests("-moved", hosts=request.param) as made:
         yield made
 
 

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.lab.clusters import KINDS, build
+from nornir_etcd.testing import lab_for_tests
 from tests.lab import pages
 from tests.lab.adoption import OF_THE_ROLE, adopt, wrong
-from tests.lab.conftest import lab_of
 from tests.lab.kubeadm_again import join
 from tests.lab.workspace import Workspace
 
@@ -72,7 +72,7 @@ def test_a_member_that_kubeadm_adds_later_stays_and_is_taken_in(wiped_wide_lab: 
 def built(request: pytest.FixtureRequest) -> Iterator[Lab]:
     """A lab with a cluster as another tool builds it."""
     kind = KINDS[request.param]
-    with lab_of("-adopt", docker=3 if kind.docker else 0, systemd=kind.systemd) as made:
+    with lab_for_tests("-adopt", docker=3 if kind.docker else 0, systemd=kind.systemd) as made:
         build(made, request.param)
         yield made
 

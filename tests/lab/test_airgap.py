@@ -15,9 +15,9 @@ import bcrypt
 import pytest
 
 from nornir_etcd.lab import Lab, debian
+from nornir_etcd.testing import lab_for_tests
 from tests.contract.releases import older_minor
 from tests.lab.airgap import REGISTRY, AirGap
-from tests.lab.conftest import lab_of
 from tests.lab.saved_images import save_image
 from tests.lab.upgrades import way
 from tests.lab.users import PASSWORD as SUDO_PASSWORD
@@ -109,7 +109,7 @@ class Site:
 @pytest.fixture(scope="module")
 def closed() -> Iterator[Lab]:
     """A lab of its own, whose registry and hosts are changed; the last host has Docker."""
-    with lab_of("-gap", docker=1) as made:
+    with lab_for_tests("-gap", docker=1) as made:
         for node in NODES:
             made.run(node, f"crictl pull {REGISTRY}/{debian.PAUSE_REPOSITORY}:{debian.PAUSE_TAG}", timeout=60)
         yield made

@@ -18,10 +18,10 @@ from nornir.plugins.runners import SerialRunner
 
 import nornir_etcd
 from nornir_etcd.lab import Lab
+from nornir_etcd.lab.reset import wipe_hosts
 from nornir_etcd.model.own_keys import DIAGNOSE_KEY
 from nornir_etcd.report.html import to_cell
 from tests.faults.faults import wait_for
-from tests.lab.conftest import fresh
 from tests.lab.slowness.causes import CAUSES
 from tests.lab.slowness.scene import Expected
 from tests.lab.slowness.stage import Stage, stage
@@ -36,7 +36,7 @@ SHORT = "--duration=5s"
 
 @pytest.fixture(scope="module")
 def staged(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Stage]:
-    workspace = Workspace(fresh(lab), tmp_path_factory.mktemp("diagnose"))
+    workspace = Workspace(wipe_hosts(lab), tmp_path_factory.mktemp("diagnose"))
     workspace.inventory()
     with stage(workspace) as ready:
         yield ready

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 import yaml
 
-from tests.lab.conftest import lab_of
+from nornir_etcd.testing import lab_for_tests
 from tests.lab.trials import without_trials
 from tests.lab.upgrades import upgrade, upgraded, way
 from tests.lab.workspace import ETCDCTL, MANIFEST, Workspace
@@ -29,7 +29,7 @@ WITH_DOCKER = ("node-2", "node-3")
 @pytest.fixture(scope="module")
 def mixed() -> Iterator[Lab]:
     """A lab of three hosts, two of which have Docker."""
-    with lab_of("-docker", docker=2) as made:
+    with lab_for_tests("-docker", docker=2) as made:
         yield made
 
 

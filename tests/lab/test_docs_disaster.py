@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from nornir_etcd.lab.reset import wipe_hosts
 from tests.lab import pages
-from tests.lab.conftest import fresh
 from tests.lab.membership import await_no_leader
 from tests.lab.workspace import ETCDCTL, Workspace
 
@@ -27,7 +27,7 @@ MANY_RESTARTS = {"etcd_restarts_warning": 20}
 @pytest.fixture(scope="module")
 def workspace(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Workspace:
     """A healthy cluster."""
-    made = Workspace(fresh(lab), tmp_path_factory.mktemp("workspace"))
+    made = Workspace(wipe_hosts(lab), tmp_path_factory.mktemp("workspace"))
     made.inventory(data=MANY_RESTARTS)
     assert made.finish(made.start("init", ".", "--yes")).code == 0
     made.deployed()

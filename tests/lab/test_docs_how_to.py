@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 import pytest
 import yaml
 
+from nornir_etcd.lab.reset import wipe_hosts
 from tests.contract.registries import registry
 from tests.lab import pages
-from tests.lab.conftest import fresh
 from tests.lab.databases import fill, is_repaired
 from tests.lab.releases import FORMER, LATER, NEEDS_UPGRADE
 from tests.lab.runs import WAIVERS
@@ -105,7 +105,7 @@ def play(section: tuple[str, str], directory: Path) -> str:
 @pytest.fixture(scope="module")
 def workspace(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Workspace:
     """A healthy cluster that can be upgraded, and the archive of its image."""
-    made = Workspace(fresh(lab), tmp_path_factory.mktemp("workspace"))
+    made = Workspace(wipe_hosts(lab), tmp_path_factory.mktemp("workspace"))
     made.inventory(data={**SETTINGS, "etcd_version": FORMER})
     made.deployed()
     (made.directory / "images").mkdir()

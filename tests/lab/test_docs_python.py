@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.lab.conftest import fresh
+from nornir_etcd.lab.reset import wipe_hosts
 from tests.lab.examples import EXAMPLES, PYTHON_PAGES
 from tests.lab.workspace import Workspace
 from tests.mentions import Mentions
@@ -33,11 +33,12 @@ SAID = {
     "Save a backup": (0, ".tar.zst\n"),
     "Use tables": (0, "node-1  10."),
     "Report only what has changed": (0, ""),
+    "Deploy with plain Nornir": (0, ""),  # test_named_tasks.py runs it on empty hosts
     "Add your own tasks": (0, "leader, load "),
     "Read and write keys": (0, "<KeyValue '/example/greeting': 5 bytes, version 1, "),
     "Add your own check": (1, "acme.revisions"),
     "Add your own output format": (0, ""),
-    "Show progress and a log": (0, "log of node-1: the last 15 distinct messages in "),
+    "Progress, questions and logs": (0, "log of node-1: the last 15 distinct messages in "),
 }
 """The exit code of each example, and what it prints."""
 
@@ -45,7 +46,7 @@ SAID = {
 @pytest.fixture(scope="module")
 def workspace(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Workspace:
     """A healthy cluster whose certificates are called critical, so that there is something to report."""
-    made = Workspace(fresh(lab), tmp_path_factory.mktemp("workspace"))
+    made = Workspace(wipe_hosts(lab), tmp_path_factory.mktemp("workspace"))
     made.inventory()
     made.deployed()
     made.inventory(data={"etcd_cert_critical_days": 400})

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from nornir_etcd.testing import cannot_run
 from nornir_etcd.workspace import create_workspace
 from tests.lab import pages
 from tests.lab.releases import FORMER, LATER, NO_UPGRADE
@@ -14,7 +15,6 @@ from tests.lab.runs import WAIVED
 from tests.lab.upgrades import upgraded, versions, writer
 from tests.lab.workspace import ETCDCTL, ONE_LEADER, Run, Workspace
 from tests.last_line import DONE
-from tests.needs import cannot_run
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -97,7 +97,7 @@ def verify(workspace: Workspace) -> None:
 
 def run_the_readme(workspace: Workspace) -> None:
     blocks = [block for section in pages.sections("../README.md").values() for block in section]
-    (example,) = [block.text for block in blocks if block.language == "python"]
+    example, _ = [block.text for block in blocks if block.language == "python"]
     run = workspace.finish(workspace.launch(sys.executable, "-c", example))
     assert (run.code, run.err) == (0, "")
     assert "3 of 3 members healthy" in run.out

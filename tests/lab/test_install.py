@@ -13,9 +13,10 @@ import yaml
 from hatch_build import RELEASE
 from nornir_etcd.lab import debian
 from nornir_etcd.lab.clusters import build
+from nornir_etcd.lab.reset import wipe_hosts
+from nornir_etcd.testing import PREFIX, need_root
 from tests.lab import pages
 from tests.lab.airgap import REGISTRY, AirGap
-from tests.lab.conftest import PREFIX, fresh, need_root
 from tests.lab.controller_user import INSTALL_WHEELS, User, collect_wheels, without_routes
 from tests.lab.releases import LATER
 from tests.lab.runs import WAIVERS
@@ -87,7 +88,7 @@ def create_a_cluster(user: User, lab: Lab, gap: AirGap, *, from_registry: bool) 
 
 
 def adopt_a_cluster(user: User, lab: Lab, gap: AirGap) -> None:
-    build(fresh(lab), "kubespray")
+    build(wipe_hosts(lab), "kubespray")
     folder = user.home / "adopted"
     folder.mkdir()
     host = f"root@{lab.nodes[0].address} --key {lab.key_file} --yes"

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.lab.conftest import fresh
+from nornir_etcd.lab.reset import wipe_hosts
 from tests.lab.examples import EXAMPLES
 from tests.lab.workspace import PROGRAM, Workspace
 
@@ -22,7 +22,7 @@ pytestmark = pytest.mark.lab
 
 
 def test_an_interrupt_leaves_the_other_members_alone(lab: Lab, tmp_path: Path) -> None:
-    workspace = Workspace(fresh(lab), tmp_path)
+    workspace = Workspace(wipe_hosts(lab), tmp_path)
     workspace.inventory()
     workspace.deployed()
     (tmp_path / "example.py").write_text(EXAMPLES["Interrupt a run"], encoding="utf-8")

@@ -8,8 +8,9 @@ import pytest
 
 from nornir_etcd.lab import Lab, LabError
 from nornir_etcd.lab.clusters import KINDS, build
+from nornir_etcd.lab.reset import wipe_hosts
+from nornir_etcd.testing import lab_for_tests
 from tests.contract.releases import newer_patch
-from tests.lab.conftest import fresh, lab_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -93,7 +94,7 @@ LOOKS = {
 @pytest.fixture(scope="module")
 def hosts(request: pytest.FixtureRequest) -> Iterator[Lab]:
     """A lab with systemd, and as many hosts with Docker as a test asks for."""
-    with lab_of("-clusters", docker=request.param, systemd=True) as made:
+    with lab_for_tests("-clusters", docker=request.param, systemd=True) as made:
         yield made
 
 
@@ -121,7 +122,7 @@ def test_a_cluster_of_kubespray_has_its_names_files_and_owners(hosts: Lab) -> No
 def test_kubesprays_next_run_renews_certificates_and_restarts_only_what_its_variables_change(hosts: Lab) -> None:
     kept = "pgrep -x etcd; sha1sum /etc/etcd.env /etc/systemd/system/etcd.service /etc/ssl/etcd/ssl/ca*"
     leaf = f"sha1sum {KUBESPRAY}/member-node-3.pem; /usr/local/bin/etcd --version | head -n 1"
-    build(fresh(hosts), "kubespray")
+    build(wipe_hosts(hosts), "kubespray")
     before, old = ([hosts.run(node, ask).stdout for node in HOSTS] for ask in (kept, leaf))
     build(hosts, "kubespray")
     after, new = ([hosts.run(node, ask).stdout for node in HOSTS] for ask in (kept, leaf))
@@ -140,4 +141,4 @@ def test_kubesprays_next_run_renews_certificates_and_restarts_only_what_its_vari
     ids=[kind for kind in KINDS if kind != "kubespray"],
 )
 def test_every_other_cluster_has_its_tools_names_files_and_owners(hosts: Lab, kind: str) -> None:
-    holds(fresh(hosts), kind)
+    holds(wipe_hosts(hosts), kind)

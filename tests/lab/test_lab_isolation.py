@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.lab.records import DISKS
-from tests.lab.conftest import lab_of
+from nornir_etcd.testing import lab_for_tests
 from tests.unit.program import ROOT
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ def folders_of_the_machine() -> list[str]:
 
 @pytest.mark.parametrize("kind", ["plain", "systemd"])
 def test_no_write_of_a_host_reaches_the_machine(kind: str, request: pytest.FixtureRequest) -> None:
-    lab: Lab = request.getfixturevalue("lab" if kind == "plain" else "hosts_with_systemd")
+    lab: Lab = request.getfixturevalue("lab" if kind == "plain" else "etcd_lab")
     folders = folders_of_the_machine()
     name = f".written-by-{lab.name}"
     write = f'for folder in {shlex.join(folders)}; do touch "$folder/{name}" && echo "$folder"; done; true'
@@ -54,5 +54,5 @@ def test_no_write_of_a_host_reaches_the_machine(kind: str, request: pytest.Fixtu
 
 def test_waiting_for_a_host_connects_to_its_sshd_only_once() -> None:
     """From OpenSSH 9.8 on, connections without a login earn a penalty, and sshd then resets the next ones."""
-    with lab_of("-waiting", hosts=1) as lab:
+    with lab_for_tests("-waiting", hosts=1) as lab:
         assert lab.run("node-1", "grep --count 'Connection from' /var/log/sshd.log").stdout == "1\n"

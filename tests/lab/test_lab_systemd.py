@@ -10,8 +10,8 @@ import pytest
 
 from nornir_etcd.deployment.files import unit
 from nornir_etcd.deployment.files.service import WRAPPERS
+from nornir_etcd.testing import lab_for_tests
 from nornir_etcd.util.shell_scripts import load_scripts
-from tests.lab.conftest import lab_of
 from tests.lab.lifecycle import index_of, start_pod, traces
 
 if TYPE_CHECKING:
@@ -85,7 +85,7 @@ SERVICES = [  # the unit after HEAD, the file with its environment, and a drop-i
 @pytest.fixture(scope="module")
 def machines() -> Iterator[Lab]:
     """A lab of two hosts with systemd."""
-    with lab_of("-systemd", hosts=2, systemd=True) as made:
+    with lab_for_tests("-systemd", hosts=2, systemd=True) as made:
         index = index_of(made)
         yield made
     assert traces(made.name, index) == []

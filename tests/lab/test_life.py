@@ -10,9 +10,10 @@ import pytest
 
 from nornir_etcd.lab.clusters import KINDS, build
 from nornir_etcd.lab.provision import ETCD_IMAGE
+from nornir_etcd.lab.reset import wipe_hosts
+from nornir_etcd.testing import lab_for_tests
 from tests.contract.releases import programs
 from tests.lab.adoption import OF_THE_ROLE, adopt, wrong
-from tests.lab.conftest import fresh, lab_of
 from tests.lab.in_place import vary_group
 from tests.lab.upgrades import upgraded, way
 from tests.lab.workspace import Run, Workspace
@@ -78,8 +79,8 @@ class Life:
 @pytest.fixture
 def hosts(request: pytest.FixtureRequest) -> Iterator[Lab]:
     """Three hosts with systemd, and with Docker if a kind needs it."""
-    with lab_of("-life", docker=request.param, systemd=True) as made:
-        yield fresh(made)
+    with lab_for_tests("-life", docker=request.param, systemd=True) as made:
+        yield wipe_hosts(made)
 
 
 def live(life: Life, forms: tuple[str, ...], amiss: set[str]) -> None:

@@ -19,10 +19,10 @@ from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.activity.log.answer import parse_digest
 from nornir_etcd.observe.activity.log.read import digest_functions, read_log_digest
 from nornir_etcd.observe.cluster import observe
+from nornir_etcd.testing import lab_for_tests
 from nornir_etcd.unknown import Maybe, Unknown
 from nornir_etcd.util.shell_scripts import load_scripts
 from tests.contract.releases import older_minor
-from tests.lab.conftest import lab_of
 from tests.lab.services import write_inventory
 from tests.lab.workspace import ETCDCTL, Workspace
 from tests.mentions import Mentions
@@ -89,7 +89,7 @@ def restart_with(workspace: Workspace, *lines: str) -> None:
 
 @pytest.mark.parametrize(("runtime", "is_older"), [("containerd", False), ("containerd", True), ("docker", False)])
 def test_the_log_of_a_pod_is_read_across_a_restart(tmp_path: Path, runtime: str, *, is_older: bool) -> None:
-    with lab_of("-log", hosts=1, docker=int(runtime == "docker")) as lab:
+    with lab_for_tests("-log", hosts=1, docker=int(runtime == "docker")) as lab:
         workspace = Workspace(lab, tmp_path)
         flags = {"experimental-warning-apply-duration": "1ns"}
         version = older_minor() if is_older else DEFAULT_VERSION
@@ -120,7 +120,7 @@ def assert_another_logging_driver_is_read(workspace: Workspace, image: str) -> N
 
 @pytest.mark.parametrize("is_older", [False, True])
 def test_the_log_of_a_service_is_read_wherever_it_goes(tmp_path: Path, *, is_older: bool) -> None:
-    with lab_of("-log", hosts=1, systemd=True) as lab:
+    with lab_for_tests("-log", hosts=1, systemd=True) as lab:
         workspace = Workspace(lab, tmp_path)
         write_inventory(workspace, older_minor() if is_older else DEFAULT_VERSION)
         workspace.deploy()

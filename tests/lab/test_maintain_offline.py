@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.lab.clusters import KINDS, hand_made
+from nornir_etcd.testing import lab_for_tests
 from tests.contract.releases import older_minor, programs
 from tests.faults.boundaries import Watched
 from tests.faults.faults import wait_for
 from tests.faults.kills import kill_at_every_boundary, place
 from tests.lab import in_place
-from tests.lab.conftest import lab_of
 from tests.lab.databases import MIB, fill, fragment, is_repaired, sizes
 from tests.lab.maintenance import NODES, QUOTA, deployed
 from tests.lab.runs import actions
@@ -139,13 +139,13 @@ def test_a_static_pod_that_would_not_start_again_is_not_stopped(fresh_lab: Lab, 
 
 
 def test_static_pods_on_docker(tmp_path: Path) -> None:
-    with lab_of("-offline", docker=3) as lab:
+    with lab_for_tests("-offline", docker=3) as lab:
         workspace = in_place.adopted(lab, "kubeadm", tmp_path, version=OLD)
         is_defragmented_under_a_writer(workspace, KINDS["kubeadm"].client("node-1").etcdctl)
 
 
 def test_containers_that_a_service_starts(tmp_path: Path) -> None:
-    with lab_of("-offline", docker=3, systemd=True) as lab:
+    with lab_for_tests("-offline", docker=3, systemd=True) as lab:
         workspace = in_place.adopted(lab, "kubespray-docker", tmp_path, version=OLD)
         lab.run("node-3", "rm -f /usr/local/bin/etcdutl /usr/local/bin/etcdctl")
         is_defragmented_under_a_writer(workspace, KINDS["kubespray-docker"].client("node-1").etcdctl)

@@ -13,10 +13,10 @@ from nornir_etcd.lab.clusters import KINDS
 from nornir_etcd.lab.clusters.hand_made import CLIENT, PKI
 from nornir_etcd.lab.provision import PAUSE_IMAGE
 from nornir_etcd.model.paths import layout
+from nornir_etcd.testing import lab_for_tests
 from tests.contract.releases import newer_patch
 from tests.lab import in_place
 from tests.lab.adoption import adopt, wrong
-from tests.lab.conftest import lab_of
 from tests.lab.databases import MIB, fill, is_repaired
 from tests.lab.every_command import APPLY, change_everything, results_without_change
 from tests.lab.membership import await_no_leader
@@ -46,7 +46,7 @@ def compare_every_command(workspace: Workspace, directory: Path) -> None:
 
 @pytest.mark.parametrize("kind", ["kubeadm", "kubespray", "kubespray-docker"])
 def test_every_command_gives_the_same_result_beside_namesakes(tmp_path: Path, kind: str) -> None:
-    with lab_of("-namesakes", systemd=KINDS[kind].systemd, docker=3 * KINDS[kind].docker) as lab:
+    with lab_for_tests("-namesakes", systemd=KINDS[kind].systemd, docker=3 * KINDS[kind].docker) as lab:
         workspace = in_place.adopted(lab, kind, tmp_path)
         compare_every_command(workspace, tmp_path)
 
@@ -141,7 +141,7 @@ def test_a_pod_with_a_container_named_etcd_is_not_the_member_with_docker(tmp_pat
     uid = "0b6f5c1e-7a52-4c1b-9d0e-3f8a2b4c6d7e"
     labels = {"container.name": "etcd", "pod.name": "mesh", "pod.namespace": "kube-system", "pod.uid": uid}
     options = " ".join(f"--label io.kubernetes.{name}={value}" for name, value in labels.items())
-    with lab_of("-namesakes", docker=3) as lab:
+    with lab_for_tests("-namesakes", docker=3) as lab:
         workspace = Workspace(lab, tmp_path)
         workspace.inventory()
         for node in lab.nodes:

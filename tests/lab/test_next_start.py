@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.lab.clusters.hand_made import CLIENT, PKI
+from nornir_etcd.lab.reset import wipe_hosts
 from tests.contract.releases import older_minor, programs
 from tests.lab import in_place
-from tests.lab.conftest import fresh
 from tests.lab.trials import ask, leftovers, without_trials
 
 if TYPE_CHECKING:
@@ -91,8 +91,8 @@ def comes_back(lab: Lab, seconds: int) -> bool:
 
 
 @pytest.fixture(scope="module")
-def adopted(hosts_with_systemd: Lab, tmp_path_factory: pytest.TempPathFactory) -> Workspace:
-    lab = fresh(hosts_with_systemd)
+def adopted(etcd_lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Workspace:
+    lab = wipe_hosts(etcd_lab)
     folder = tmp_path_factory.mktemp("next-start")
     workspace = in_place.adopted(lab, "systemd", folder)
     lab.node(NODE).write("/root/older", (programs(older_minor(), folder / "older") / "etcd").read_bytes(), 0o755)

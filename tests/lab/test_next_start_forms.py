@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
+from nornir_etcd.testing import lab_for_tests
 from tests.contract.releases import older_minor
 from tests.faults.faults import wait_for
 from tests.lab import in_place, ways_to_start
-from tests.lab.conftest import lab_of
 from tests.lab.trials import ask, leftovers, without_trials
 
 if TYPE_CHECKING:
@@ -89,7 +89,7 @@ def test_the_oldest_release_and_a_controller_that_is_killed(systemd_lab: Lab, tm
 @pytest.mark.parametrize("docker", [0, 3])
 def test_static_pods(tmp_path: Path, docker: int) -> None:
     pki = "/etc/kubernetes/pki/etcd"
-    with lab_of("-trial", docker=docker) as lab:
+    with lab_for_tests("-trial", docker=docker) as lab:
         workspace = in_place.adopted(lab, "kubeadm", tmp_path)
         process = lab.run(NODE, "pgrep -x etcd").stdout
         with without_trials(lab):

@@ -29,9 +29,7 @@ def test_the_notebook_is_kept_without_outputs_and_changes_nothing_by_itself() ->
     source = "\n".join(cell.source for cell in code)
     assert "sure = False\n" in source
     assert "confirm = None\n" in source
-    assert re.findall(r"deploy\(.*", source) == [
-        "deploy(nr.with_processors([progress]), overrides=change, dry_run=not sure)"
-    ]
+    assert re.findall(r"deploy\(.*", source) == ["deploy(nr, overrides=change, dry_run=not sure)"]
 
 
 @pytest.fixture

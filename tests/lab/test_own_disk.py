@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
+from nornir_etcd.testing import cannot_run
 from tests.faults.faults import wait_for
 from tests.lab import pages, services
 from tests.lab.adoption import wrong
@@ -19,7 +20,6 @@ from tests.lab.in_place import adopted
 from tests.lab.workspace import Workspace
 from tests.lab.writer import Writer
 from tests.mentions import Mentions
-from tests.needs import cannot_run
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -15,12 +15,12 @@ import nornir_etcd
 from nornir_etcd import Outcome, Run, runbook
 from nornir_etcd.checks.members.consensus import ROUND_TRIP_DUE_SECONDS
 from nornir_etcd.tasks import etcd_status, shell
+from nornir_etcd.testing import require_own_pid_namespaces
 from tests.contract.releases import newer_patch
 from tests.faults.faults import NODES, wait_for
 from tests.lab import in_place
 from tests.lab import workspace as labs
 from tests.lab.own_runbooks import deployed, rebooted, script, services, start
-from tests.lab.reboots import require_own_pid_namespaces
 from tests.lab.shared_hosts import two_clusters
 from tests.lab.upgrades import hand_leadership, leader, writer
 from tests.lab.workspace import Workspace
@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from nornir_etcd.lab import Lab
+    from nornir_etcd.testing import LabCluster
 
 pytestmark = pytest.mark.lab
 
@@ -191,13 +192,10 @@ def drained(run: Run, fail_on: str = "") -> None:
         member.read(task=shell, name="look", command="true")
 
 
-def test_own_tasks_run_around_each_restart_of_a_plan_and_a_failed_one_ends_it(
-    systemd_lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    workspace = deployed(systemd_lab, tmp_path)
-    monkeypatch.chdir(tmp_path)
-    hand_leadership(workspace, "node-3")
-    nr = workspace.nornir()
+def test_own_tasks_run_around_each_restart_of_a_plan_and_a_failed_one_ends_it(etcd_cluster: LabCluster) -> None:
+    workspace = Workspace(etcd_cluster.lab, etcd_cluster.workspace)
+    nr = etcd_cluster.nr
+    nornir_etcd.move_leader(nr, leader="node-3")
     changed = {"etcd_snapshot_count": "20000"}
     before = workspace.containers()
 

@@ -32,8 +32,8 @@ UNATTENDED = 'test "$DEBIAN_FRONTEND $NEEDRESTART_SUSPEND $LC_ALL" = "noninterac
 
 
 @pytest.fixture
-def apt(hosts_with_systemd: Lab) -> Apt:
-    return Apt(hosts_with_systemd, "node-1")
+def apt(etcd_lab: Lab) -> Apt:
+    return Apt(etcd_lab, "node-1")
 
 
 @pytest.fixture

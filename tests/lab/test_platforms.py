@@ -13,8 +13,8 @@ from nornir_etcd.lab import Lab
 from nornir_etcd.lab.clusters.site import ClientFiles, Site
 from nornir_etcd.lab.debian import DEFAULT_VERSION
 from nornir_etcd.lab.node import Node
+from nornir_etcd.testing import lab_for_tests
 from tests.lab.adoption import adopt
-from tests.lab.conftest import lab_of
 from tests.lab.workspace import PROGRAM
 from tests.mentions import Mentions
 from tests.unit.advice import OWN
@@ -27,7 +27,7 @@ NEW_CERTIFICATE = "openssl req -x509 -nodes -days 3650 -newkey ec -pkeyopt ec_pa
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
-    with lab_of("-k3s", hosts=3) as lab:
+    with lab_for_tests("-k3s", hosts=3) as lab:
         site = Site(lab, f"{DEFAULT_VERSION}-0", tmp_path_factory.mktemp("site"))
         site.install_programs()
         site.run_on_all("ln /usr/local/bin/etcd /usr/local/bin/k3s-server")

@@ -7,16 +7,15 @@ from nornir import InitNornir
 
 from nornir_etcd.apply.hosts.reboot import reboot_host
 from nornir_etcd.lab.inventory import write_inventory
-from tests.lab.conftest import lab_of
+from nornir_etcd.testing import lab_for_tests, require_own_pid_namespaces
 from tests.lab.lifecycle import index_of, traces
-from tests.lab.reboots import require_own_pid_namespaces
 
 pytestmark = pytest.mark.lab
 
 
 @pytest.mark.parametrize("systemd", [True, False])
 def test_a_host_comes_back_with_its_disk_and_an_empty_run(tmp_path: Path, *, systemd: bool) -> None:
-    with lab_of("-reboot", hosts=1, systemd=systemd) as lab:
+    with lab_for_tests("-reboot", hosts=1, systemd=systemd) as lab:
         index = index_of(lab)
         nr = InitNornir(config_file=str(write_inventory(lab, tmp_path)))
         require_own_pid_namespaces(nr)

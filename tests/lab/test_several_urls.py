@@ -11,6 +11,7 @@ from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from nornir_etcd.lab.clusters.hand_made import CLIENT, PKI
 from nornir_etcd.lab.clusters.kubeadm import DAYS, certificate_paths, member_flags, write_certificates
 from nornir_etcd.lab.clusters.site import Site
+from nornir_etcd.testing import cannot_run
 from tests.contract.releases import programs
 from tests.lab.adoption import wrong
 from tests.lab.in_place import vary, vary_group
@@ -18,7 +19,6 @@ from tests.lab.membership import APPLY, LOSE_DATA
 from tests.lab.runs import succeed
 from tests.lab.workspace import Workspace
 from tests.mentions import Mentions
-from tests.needs import cannot_run
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -15,13 +15,12 @@ import yaml
 from packaging.version import Version
 
 from hatch_build import RELEASE
+from nornir_etcd.testing import cannot_run, need_root
 from tests.lab import pages
-from tests.lab.conftest import need_root
 from tests.lab.controller_user import ENVIRONMENT, INSTALL_WHEELS, User, collect_wheels, without_routes
 from tests.lab.releases import FORMER, LATER, NEEDS_UPGRADE
 from tests.lab.runs import WAIVERS
 from tests.lab.workspace import ETCDCTL
-from tests.needs import cannot_run
 from tests.unit.program import ROOT
 from tests.unit.releases import RELEASES
 from tests.unit.repository import publish

@@ -15,10 +15,10 @@ from nornir_etcd.backups.catalogue import list_complete_backups, read_backup_man
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.model.backup_manifest import DATABASE
+from nornir_etcd.testing import lab_for_tests
 from tests.contract.backups import client_of, restore
 from tests.contract.releases import programs
 from tests.faults.boundaries import Watched
-from tests.lab.conftest import lab_of
 from tests.lab.releases import FIRST_STEP, LAST_STEP, each_downgrade, each_path, each_upgrade
 from tests.lab.upgrades import deploy, gaps, hand_leadership, leader, paused, upgrade, upgraded, versions, way, writer
 from tests.lab.workspace import ETCDCTL, IN_PLACE, MANIFEST, Workspace
@@ -49,7 +49,7 @@ def workspace(fresh_lab: Lab, tmp_path: Path) -> Workspace:
 @pytest.fixture
 def five(tmp_path: Path) -> Iterator[Workspace]:
     """A workspace on a lab of five hosts."""
-    with lab_of("-five", hosts=5) as made:
+    with lab_for_tests("-five", hosts=5) as made:
         yield Workspace(made, tmp_path)
 
 

@@ -8,9 +8,9 @@ import pytest
 
 from nornir_etcd.lab.clusters.hand_made import CLIENT
 from nornir_etcd.lab.clusters.site import Site
+from nornir_etcd.testing import lab_for_tests
 from tests.contract.releases import newer_release, programs
 from tests.lab.adoption import adopt, wrong
-from tests.lab.conftest import lab_of
 from tests.lab.databases import MIB, fill, is_repaired
 from tests.lab.in_place import vary_group
 from tests.lab.membership import APPLY
@@ -95,7 +95,7 @@ def test_disasters_are_repaired_or_refused_before_any_change(systemd_lab: Lab, t
 
 def test_a_container_with_published_ports_is_read(tmp_path: Path) -> None:
     """As in etcd's guide for containers, without TLS."""
-    with lab_of("-published", docker=3) as lab:
+    with lab_for_tests("-published", docker=3) as lab:
         site = Site(lab, newer_release(), tmp_path, tuple(node.name for node in lab.nodes))
         site.run_on_all(
             "docker network create --subnet 172.30.0.0/24 own && echo 1 >/proc/sys/net/ipv4/ip_forward && "

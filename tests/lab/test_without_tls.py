@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.lab.clusters import build
+from nornir_etcd.lab.reset import wipe_hosts
 from tests.contract.releases import newer_release, programs
 from tests.lab.adoption import adopt, wrong
-from tests.lab.conftest import fresh
 from tests.lab.in_place import vary_group
 from tests.lab.ways_to_start import WITHOUT_TLS
 from tests.lab.workspace import Workspace
@@ -42,7 +42,7 @@ def test_a_plain_cluster_is_read_and_maintained_and_its_backup_is_restored(syste
     refused = plain.deploy(code=3).cluster
     assert (len(refused["refusals"]), refused["plan"], refused["findings"]) == (1, [], [])
 
-    ours = Workspace(fresh(systemd_lab), tmp_path / "ours")
+    ours = Workspace(wipe_hosts(systemd_lab), tmp_path / "ours")
     source = str(programs(newer_release(), tmp_path / "programs"))
     ours.inventory(data={"etcd_deploy_mode": "systemd", "etcd_version": newer_release(), "etcd_programs": source})
     shutil.copytree(plain.directory / "backups", ours.directory / "backups", dirs_exist_ok=True)

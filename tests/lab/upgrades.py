@@ -8,12 +8,12 @@ from contextlib import contextmanager
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
+from nornir_etcd.testing import cannot_run
 from tests.contract.etcd_cluster import suspend
 from tests.lab.releases import DEBIAN_PATH, NO_UPGRADE
 from tests.lab.verdict import LONG
 from tests.lab.workspace import ETCDCTL
 from tests.lab.writer import Writer
-from tests.needs import cannot_run
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from nornir_etcd.lab.clusters import DEFAULT_VERSION, build, hand_made, kubeadm, kubespray
 from nornir_etcd.lab.clusters.kubeadm import DATA
 from nornir_etcd.lab.clusters.site import Site
-from tests.lab.conftest import fresh
+from nornir_etcd.lab.reset import wipe_hosts
 from tests.lab.workspace import Workspace
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ def clean(lab: Lab) -> Lab:
         if lab.is_running(node.name):
             lab.run(node.name, LEFT)
             lab.kill(node.name)
-    return fresh(lab)
+    return wipe_hosts(lab)
 
 
 def _ours(lab: Lab, directory: Path) -> None:

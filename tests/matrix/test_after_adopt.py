@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
 
+from nornir_etcd.testing import lab_for_tests
 from tests.lab import kubeadm_again
-from tests.lab.conftest import lab_of
 from tests.lab.in_place import adopted, writer
 from tests.lab.membership import move
 from tests.lab.upgrades import versions, way
@@ -117,7 +117,7 @@ CELLS = [Cell(*names) for names in product(CHANGES, COMMANDS)]
 @pytest.fixture(scope="module")
 def four() -> Iterator[Lab]:
     """A lab with a host more than the clusters have at first."""
-    with lab_of("-after", hosts=4) as made:
+    with lab_for_tests("-after", hosts=4) as made:
         yield made
 
 

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.signers.store import CertificateStore
+from nornir_etcd.testing import lab_for_tests
 from tests.contract.releases import DEBIAN, programs
-from tests.lab.conftest import lab_of
 from tests.lab.upgrades import way
 from tests.lab.workspace import Workspace
 from tests.lab.writer import Writer
@@ -49,7 +49,9 @@ class Clusters:
         docker, systemd = needed = KINDS[kind].docker, KINDS[kind].systemd
         if needed not in self._labs:
             suffix = f"-matrix-{'docker' if docker else 'systemd'}"
-            self._labs[needed] = self._stack.enter_context(lab_of(suffix, docker=3 if docker else 0, systemd=systemd))
+            self._labs[needed] = self._stack.enter_context(
+                lab_for_tests(suffix, docker=3 if docker else 0, systemd=systemd)
+            )
         return self._labs[needed]
 
     def standing(self, kind: str) -> Path:

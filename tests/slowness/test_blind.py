@@ -10,7 +10,7 @@ from random import Random
 
 import pytest
 
-from tests.lab.conftest import lab_of
+from nornir_etcd.testing import lab_for_tests
 from tests.lab.slowness.causes import CAUSES
 from tests.lab.slowness.stage import Stage, stage
 from tests.lab.slowness.verdicts import first_code, is_calm, names_cause
@@ -27,7 +27,7 @@ WATCH = "--duration=10s"
 @pytest.fixture(scope="module")
 def staged(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Stage]:
     release = os.environ.get("STAGE_RELEASE")
-    with lab_of("-blind") as lab:
+    with lab_for_tests("-blind") as lab:
         workspace = Workspace(lab, tmp_path_factory.mktemp("blind"))
         workspace.inventory(data={"etcd_version": release} if release else {})
         with stage(workspace) as ready:

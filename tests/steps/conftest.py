@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from nornir_etcd.lab.reset import wipe_hosts
+from nornir_etcd.testing import lab_for_tests, need_root
 from tests.kubernetes.plane import Plane
-from tests.lab.conftest import fresh, lab_of, need_root
 from tests.lab.workspace import Workspace
 from tests.needs import kubernetes_programs
 from tests.steps.disks import move_to_memory
@@ -41,7 +42,7 @@ class Labs:
             self._create(kind, folders)
         if kind == "kubernetes":  # it takes minutes to build, so its cases follow each other in one cluster
             return Stage(self._plane.workspace, "etcd")
-        return Stage(Workspace(fresh(self._lab), directory / "workspace"))
+        return Stage(Workspace(wipe_hosts(self._lab), directory / "workspace"))
 
     def discard(self) -> None:
         self._kind = ""
@@ -51,7 +52,7 @@ class Labs:
         self.discard()
         self._stack.close()
         hosts = {"hosts": 3, "kubernetes": kubernetes_programs()} if kind == "kubernetes" else HOSTS[kind]
-        self._lab = self._stack.enter_context(lab_of("-steps", **hosts))
+        self._lab = self._stack.enter_context(lab_for_tests("-steps", **hosts))
         self._lab.each(move_to_memory)
         if kind == "kubernetes":
             self._plane = Plane(self._lab, folders.mktemp("plane"))

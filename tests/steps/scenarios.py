@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Literal, NamedTuple
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from nornir_etcd.model.node import CORDON_ANNOTATION
 from nornir_etcd.model.own_keys import DIAGNOSE_KEY
+from nornir_etcd.testing import cannot_run, require_own_pid_namespaces
 from tests.contract.releases import TAGS, programs
 from tests.faults.faults import wait_for
 from tests.faults.images import forget_image
@@ -20,11 +21,9 @@ from tests.lab import apiserver, databases
 from tests.lab.certificates import start_apiserver
 from tests.lab.databases import MIB, SMALL, safe
 from tests.lab.membership import switch_off
-from tests.lab.reboots import require_own_pid_namespaces
 from tests.lab.releases import NO_UPGRADE, upgrade_paths
 from tests.lab.runs import WAIVED
 from tests.lab.workspace import ETCDCTL, MANIFEST, PROGRAM
-from tests.needs import cannot_run
 from tests.steps import drain, secret_file
 from tests.steps.inside import PUT_FILE, TRANSFER, TRIAL_START, WATCH
 from tests.steps.stage import THREE

@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
+from nornir_etcd.testing import cannot_run
 from tests.faults.faults import wait_for
 from tests.lab import databases
 from tests.lab.certificates import start_apiserver
 from tests.lab.releases import NO_UPGRADE
-from tests.needs import cannot_run
 from tests.steps.boundaries import Boundary
 from tests.steps.inside import DEFRAGMENTATION, MOVE
 from tests.steps.scenarios import NARROW, UPGRADE, as_services, deployed, follower, lose_data, want

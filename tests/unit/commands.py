@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from nornir.core import Nornir
+from nornir.core.inventory import Hosts, Inventory
+
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.planner import plan
 from nornir_etcd.runbooks.calling import describe_call
@@ -22,7 +25,7 @@ if TYPE_CHECKING:
 
 def command_of(name: str, **arguments: Any) -> Command:
     """Return what the function of this name does with these arguments."""
-    return describe_call(commands()[name], None, **arguments)
+    return describe_call(commands()[name], Nornir(Inventory(Hosts())), **arguments)
 
 
 APISERVERS = command_of("apiservers")

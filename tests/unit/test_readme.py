@@ -334,8 +334,9 @@ def test_every_option_that_a_page_names_is_one_of_some_command(path: Path) -> No
 def test_the_home_page_of_the_manual_has_the_python_of_the_readme() -> None:
     """tests/lab/test_four_runbooks.py runs it."""
     readme, home = (path.read_text(encoding="utf-8") for path in (READMES[0], ROOT / "docs/README.md"))
-    (example,) = re.findall(r"```python\n.*?```", readme, re.DOTALL)
+    example, runbook = re.findall(r"```python\n(.*?)```", readme, re.DOTALL)
     assert example in home
+    assert runbook in (ROOT / "runbooks/upgrade.py").read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize("path", READMES, ids=page_id)

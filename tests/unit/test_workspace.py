@@ -176,7 +176,7 @@ def test_a_layout_that_cannot_be_finished_takes_back_what_it_wrote(
     (shipped / "inventory").mkdir(parents=True)
     (shipped / "config.yaml").touch()
     (shipped / "inventory" / ("x" * 200)).touch()
-    monkeypatch.setattr(workspace, "_SHIPPED", shipped)
+    monkeypatch.setattr("nornir_etcd.util.shipped._SHIPPED", shipped)
     deep = tmp_path
     while len(str(deep)) < 3900:  # config.yaml still fits into the longest path there is (4096), the other does not
         deep /= "d" * 100

@@ -19,6 +19,6 @@ from nornir_etcd.apply.actions import (
     undelete,  # noqa: F401
     upgrade,  # noqa: F401
 )
-from nornir_etcd.apply.actions.work import CONDITIONS, FUNCTIONS, StepOutcome, StepWork
+from nornir_etcd.apply.actions.work import CONDITIONS, FIRST_PARTS, FUNCTIONS, StepOutcome, StepWork
 
-__all__ = ["CONDITIONS", "FUNCTIONS", "StepOutcome", "StepWork"]
+__all__ = ["CONDITIONS", "FIRST_PARTS", "FUNCTIONS", "StepOutcome", "StepWork"]

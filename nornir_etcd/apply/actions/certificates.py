@@ -7,7 +7,6 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.actions.work import StepWork, carries_out
 from nornir_etcd.apply.certificates import expired_ca, issue
-from nornir_etcd.apply.certificates.existing import place_renewed, renew_existing
 from nornir_etcd.apply.certificates.place import place_files
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.desired import Renewal
@@ -109,16 +108,14 @@ _issues = partial(
 @_issues(Action.ISSUE_CLIENT)
 def _issue_client(work: StepWork) -> None:
     """Issue the controller's client certificate."""
-    issue.issue_client(work.cluster)
+    issue.make_client_certificate(work.cluster)
 
 
 @_issues(Action.ISSUE_CERTIFICATE)
 def _issue_certificate(task: Task, work: StepWork) -> Result:
     """Issue the certificates of the host's member."""
     renewal = work.desired.get(Renewal, default=Renewal())
-    if work.cluster.managed:
-        return issue.issue_certificate(task, work.cluster, renewal=renewal)
-    return renew_existing(task, work.cluster, work.observation, renewal)
+    return issue.issue_certificate(task, work.cluster, work.observation, renewal=renewal)
 
 
 @_issues(Action.ISSUE_APISERVER)
@@ -138,8 +135,7 @@ _places_files = partial(
 @_places_files(Action.PLACE_FILES)
 def place_member_files(task: Task, work: StepWork, *, first_start: bool = False) -> Result:
     """Copy certificates to the host, to the paths of the tool that built the cluster."""
-    place = place_files if work.cluster.managed else place_renewed
-    return place(task, work.cluster, work.observation, first_start=first_start)
+    return place_files(task, work.cluster, work.observation, first_start=first_start)
 
 
 @_places_files(Action.PREPARE_MEMBER)

@@ -3,11 +3,11 @@
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.actions.work import StepWork, carries_out
-from nornir_etcd.apply.apiserver.end import prepare_restart
 from nornir_etcd.apply.deployment.await_member import await_learner, await_member, await_restart, pull_image
 from nornir_etcd.apply.deployment.move import move_back, move_member
 from nornir_etcd.apply.deployment.take_out import put_manifest_back
 from nornir_etcd.apply.deployment.write import write_manifest
+from nornir_etcd.apply.restart import replace_manifest
 from nornir_etcd.model.definition import FirstStart
 from nornir_etcd.plan.actions import Action
 
@@ -25,28 +25,32 @@ def _pull_image(task: Task, work: StepWork) -> Result:
     return pulled
 
 
+def _write_definition(task: Task, work: StepWork, first_start: FirstStart | None = None) -> Result:
+    written = write_manifest(task, work.cluster, work.observation, first_start=first_start, planned=work.definition)
+    work.outcome.is_restarted = written.changed
+    return written
+
+
 @carries_out(
     Action.START_MEMBER,
     needs="its data directory is this member's or prepared for its first start, and it serves no clients",
     proof="a new etcd process runs, and the member answers a linearizable read",
     undo="put the former manifest or unit back; after a first start, remove it: the data stays as it is",
+    first=_write_definition,
 )
-def start_member(
-    task: Task, work: StepWork, first_start: FirstStart | None = None, *, take_out: bool = False
-) -> Result:
+def _await_start(task: Task, work: StepWork) -> Result:
     """Write the manifest if it differs, and wait until the member answers.
 
-    The answer is a linearizable read. If the definition has changed, it must come from a newly started etcd. A member
-    that joins a cluster starts as a learner, which only has to answer and know the leader.
+    The answer is a linearizable read. If the definition has changed, it must come from a newly started etcd.
     """
-    cluster = work.cluster
-    observation = work.observation
-    definition = {"first_start": first_start, "planned": work.definition}
-    written = task.run(task=write_manifest, cluster=cluster, observation=observation, take_out=take_out, **definition)[
-        0
-    ]
+    return await_member(task, work.cluster, work.observation, restarted=work.outcome.is_restarted)
+
+
+def start_member(task: Task, work: StepWork, first_start: FirstStart | None = None) -> Result:
+    """Carry out both parts of `start-member` within another step. A learner only has to answer and know the leader."""
+    written = task.run(task=_write_definition, name=write_manifest.__name__, work=work, first_start=first_start)[0]
     wait = await_learner if first_start else await_member
-    task.run(task=wait, cluster=cluster, observation=observation, restarted=written.changed)
+    task.run(task=wait, cluster=work.cluster, observation=work.observation, restarted=written.changed)
     return Result(task.host, changed=written.changed, diff=written.diff)
 
 
@@ -58,8 +62,7 @@ def start_member(
 )
 def _replace_manifest(task: Task, work: StepWork) -> Result:
     """Restart the member with its planned manifest or unit, and wait until it answers a linearizable read."""
-    with prepare_restart(task, work.cluster, work.observation) as take_out:
-        return start_member(task, work, take_out=take_out)
+    return replace_manifest(task, work.cluster, work.observation, planned=work.definition)
 
 
 @carries_out(

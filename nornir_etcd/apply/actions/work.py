@@ -21,6 +21,8 @@ _Function = TypeVar("_Function", bound=Callable[..., Any])
 
 FUNCTIONS: dict[Action, Callable[..., Any]] = {}
 """The function for each action."""
+FIRST_PARTS: dict[Action, Callable[..., Any]] = {}
+"""The function that runs before an action's own, which then awaits the member. A user's task may run between them."""
 CONDITIONS: dict[Action, dict[str, str]] = {}
 """The precondition, proof and undo of each action, as texts that are keyed by the field names of `StepReport`."""
 
@@ -33,6 +35,7 @@ class StepOutcome:
     backup: BackupReport | None = None  # the backup that the step has saved
     image_digests: frozenset[str] | None = None  # those of the image that the step has pulled
     pause_seconds: float | None = None  # how long the member did not answer
+    is_restarted: bool = False  # whether the step has written a definition that starts a new etcd
 
 
 class StepWork(NamedTuple):
@@ -74,14 +77,19 @@ class StepWork(NamedTuple):
         return restoration
 
 
-def carries_out(action: Action, *, needs: str, proof: str, undo: str) -> Callable[[_Function], _Function]:
+def carries_out(
+    action: Action, *, needs: str, proof: str, undo: str, first: Callable[..., Any] | None = None
+) -> Callable[[_Function], _Function]:
     """Return a decorator that registers an action's function, with the texts that reports show for the action.
 
-    The first paragraph of the function's docstring describes the action in the reference.
+    The first paragraph of the function's docstring describes the action in the reference. For `first`, see
+    `FIRST_PARTS`.
     """
 
     def register(function: _Function) -> _Function:
         FUNCTIONS[action] = function
+        if first:
+            FIRST_PARTS[action] = first
         CONDITIONS[action] = {"precondition": needs, "proof": proof, "undo": undo}
         return function
 

@@ -7,7 +7,7 @@ from datetime import datetime, timezone
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.certificates.place import await_served
+from nornir_etcd.apply.certificates.served import await_served
 from nornir_etcd.apply.task_host import write_to_host
 from nornir_etcd.etcd.urls import PEER_PORT
 from nornir_etcd.exceptions import PkiError
@@ -15,7 +15,7 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation, FileState
 from nornir_etcd.model.paths import CERTIFICATE_MODE, DIRECTORY_MODE, KEY_MODE, former_ca
-from nornir_etcd.model.state import cluster_state
+from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.pki.authority import Authority
 from nornir_etcd.pki.keys import PrivateKey, load_key, without_keys
 from nornir_etcd.pki.leaf import Leaf, issue
@@ -34,7 +34,14 @@ from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.push import MakeDirectory, MakeUser, WriteFile
 
 
-def renew_existing(task: Task, cluster: Cluster, observation: ClusterObservation, renewal: Renewal) -> Result:
+def renew_existing(
+    task: Task,
+    cluster: Cluster,
+    observation: ClusterObservation | None,
+    renewal: Renewal,
+    *,
+    dry_run: bool | None = None,
+) -> Result:
     """Reissue the host's certificates that are due for renewal, with the existing CA. The host is not changed.
 
     Args:
@@ -42,6 +49,7 @@ def renew_existing(task: Task, cluster: Cluster, observation: ClusterObservation
         cluster: the host's cluster.
         observation: known state of the hosts, with the present certificates.
         renewal: which certificates to renew early.
+        dry_run: overrides Nornir's setting.
 
     Returns:
         changed if a certificate was due; the diff has the reasons.
@@ -52,7 +60,7 @@ def renew_existing(task: Task, cluster: Cluster, observation: ClusterObservation
     store = store_of(cluster)
     now = datetime.now(tz=timezone.utc)
     diff = ""
-    state = cluster_state(cluster, observation)
+    state = _state_of_all_hosts(cluster, observation)
     content = store.read()
     certificates = existing_certificates(state, content)
     reasons = renewal_reasons(certificates, now, renewal)
@@ -61,12 +69,20 @@ def renew_existing(task: Task, cluster: Cluster, observation: ClusterObservation
         is_own = certificate.owner == task.host.name and not host_not_in_inventory(certificate, state)
         if is_own and certificate.name in reasons:
             diff += f"{certificate.name}.pem: {reasons[certificate.name]}\n"
-            if not task.is_dry_run():
+            if not task.is_dry_run(dry_run):
                 authority = store.authority(now=now, name=certificate.signer(content))
                 leaf = renewed_leaf(certificate, authority, now, new_keys.get(certificate.key_file))
                 new_keys[certificate.key_file] = load_key(leaf.key_pem, test_primes=False)
                 store.write_leaf(certificate.name, leaf)
     return Result(task.host, changed=bool(diff), diff=diff)
+
+
+def _state_of_all_hosts(cluster: Cluster, observation: ClusterObservation | None) -> ClusterState:
+    """Return the cluster's state. One host's state is not enough, because hosts may share a certificate."""
+    if observation is None:
+        problem = f"another tool built {cluster.name}, so its certificates cannot be changed host by host"
+        raise PkiError(problem, remedy="use `nornir-etcd certs`, or nornir_etcd.certs(nr)")
+    return cluster_state(cluster, observation)
 
 
 def renewed_leaf(
@@ -80,7 +96,14 @@ def renewed_leaf(
     return reissue(authority, model, request, now=now, exchange=exchange, usages=certificate.usages, key=key)
 
 
-def place_renewed(task: Task, cluster: Cluster, observation: ClusterObservation, *, first_start: bool) -> Result:
+def place_renewed(
+    task: Task,
+    cluster: Cluster,
+    observation: ClusterObservation | None,
+    *,
+    first_start: bool,
+    dry_run: bool | None = None,
+) -> Result:
     """Copy the renewed certificates to the host, and check that the member serves them.
 
     Each file is replaced by one rename, the key directly before its certificate. It keeps its mode and owner.
@@ -90,6 +113,7 @@ def place_renewed(task: Task, cluster: Cluster, observation: ClusterObservation,
         cluster: the host's cluster.
         observation: known state of the hosts.
         first_start: also create the data directory. Only for new members.
+        dry_run: overrides Nornir's setting.
 
     Returns:
         changed if something differed; the diff names it.
@@ -99,7 +123,7 @@ def place_renewed(task: Task, cluster: Cluster, observation: ClusterObservation,
         StepFailed: the member does not serve the new certificates.
         RemoteError: the host could not be changed.
     """
-    state = cluster_state(cluster, observation)
+    state = _state_of_all_hosts(cluster, observation)
     store = store_of(cluster).read()
     member = state.member(task.host.name)
     stale = [
@@ -116,7 +140,7 @@ def place_renewed(task: Task, cluster: Cluster, observation: ClusterObservation,
     lines += [reason for _, _, reason in stale]
     if first_start:
         lines.append(f"{member.paths.data} is to be prepared")
-    if lines and not task.is_dry_run():
+    if lines and not task.is_dry_run(dry_run):
         files = [file for path, ca in cas.items() for file in _ca_files(member, path, ca.content)]
         files += [WriteFile(path, store.ca.key or b"", KEY_MODE) for path in ca_keys]
         files += [file for certificate, copy, _ in stale for file in _renewed_files(certificate, copy)]

@@ -4,7 +4,9 @@ from datetime import datetime, timezone
 
 from nornir.core.task import Result, Task
 
+from nornir_etcd.apply.certificates.existing import renew_existing
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import layout
 from nornir_etcd.pki.authority import make_authority, make_intermediate
 from nornir_etcd.pki.certificate import describe
@@ -38,7 +40,7 @@ def make_ca(cluster: Cluster) -> None:
     store_of(cluster).write_authority(ca)
 
 
-def issue_client(cluster: Cluster) -> None:
+def make_client_certificate(cluster: Cluster) -> None:
     """Issue the controller's client certificate.
 
     Raises:
@@ -95,13 +97,19 @@ def issue_apiserver(task: Task, cluster: Cluster, *, renewal: Renewal = AS_DUE, 
 
 
 def issue_certificate(
-    task: Task, cluster: Cluster, *, renewal: Renewal = AS_DUE, dry_run: bool | None = None
+    task: Task,
+    cluster: Cluster,
+    observation: ClusterObservation | None = None,
+    *,
+    renewal: Renewal = AS_DUE,
+    dry_run: bool | None = None,
 ) -> Result:
     """Issue the host's certificate if it is due. Does not change the host.
 
     Args:
         task: the Nornir task.
         cluster: the host's cluster.
+        observation: known state of the hosts. Only a cluster that another tool built requires it.
         renewal: which certificates to renew early.
         dry_run: overrides Nornir's setting.
 
@@ -111,6 +119,8 @@ def issue_certificate(
     Raises:
         PkiError: the certificate cannot be issued, or the folder cannot be written.
     """
+    if not cluster.managed:
+        return renew_existing(task, cluster, observation, renewal, dry_run=dry_run)
     store = store_of(cluster)
     member = cluster.member(task.host.name)
     reason = member_renewal_reason(member, store.read(), _now(), renewal)

@@ -1,20 +1,20 @@
 """Copies etcd's certificate files to a host, and prepares its data directory for a first start."""
 
-from collections.abc import Mapping
 from datetime import datetime, timezone
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.task_host import member_state, poll_until_ok, write_to_host
+from nornir_etcd.apply.certificates.existing import place_renewed
+from nornir_etcd.apply.certificates.served import await_served
+from nornir_etcd.apply.task_host import member_state, write_to_host
 from nornir_etcd.etcd.urls import PEER_PORT
-from nornir_etcd.exceptions import PkiError, StepFailed
-from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.exceptions import PkiError
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import CA, CERTIFICATE, CERTIFICATE_MODE, DIRECTORY_MODE, KEY, KEY_MODE, former_ca
-from nornir_etcd.observe.member import served_certificates
 from nornir_etcd.pki.acceptance import certificate_faults
-from nornir_etcd.pki.certificate import CertificateInfo, describe
+from nornir_etcd.pki.certificate import describe
 from nornir_etcd.pki.expired_ca import has_expired_ca
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.certificates.choice import general_ca
@@ -22,10 +22,6 @@ from nornir_etcd.plan.certificates.issue import ca_file_without_key, certificate
 from nornir_etcd.plan.deployment.ansible_role import is_deployed_by_role
 from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.push import MakeDirectory, MakeLink, MakeUser, PushItem, SwitchDirectory, WriteFile
-from nornir_etcd.unknown import Unknown
-
-SERVED_POLL_SECONDS = 0.1
-"""Seconds between checks of the certificate that the member serves."""
 
 
 def place_files(
@@ -37,6 +33,8 @@ def place_files(
     dry_run: bool | None = None,
 ) -> Result:
     """Copy the host's certificate, key and CA to it if they differ. One atomic switch replaces all of them.
+
+    In a cluster that another tool built, the files keep their paths, and `observation` is required.
 
     Args:
         task: the Nornir task.
@@ -53,9 +51,13 @@ def place_files(
         StepFailed: the member does not serve the new certificate.
         RemoteError: the host could not be read or changed.
     """
+    if not cluster.managed:
+        return place_renewed(task, cluster, observation, first_start=first_start, dry_run=dry_run)
     store = store_of(cluster).read()
     member = member_state(task, cluster, observation)
     differences = certificate_differences(member, store)
+    if observation is None and (member.has_data or member.is_prepared):  # No plan has decided that it is new.
+        first_start = False
     if first_start:
         differences.append(f"{member.paths.guard} is to be prepared")
     if differences and not task.is_dry_run(dry_run):
@@ -68,46 +70,6 @@ def place_files(
             certificate = store.placeable(store.leaves, member.name)[0]
             await_served(task, member, {member.client_port: certificate, PEER_PORT: certificate})
     return Result(task.host, changed=bool(differences), diff="".join(f"{line}\n" for line in differences))
-
-
-def await_served(task: Task, member: Member, expected: Mapping[int, bytes]) -> None:
-    """Check that a running member serves its new certificates. etcd reads them at every handshake.
-
-    Args:
-        task: the Nornir task.
-        member: the member on the task's host.
-        expected: the new certificate in PEM by port. Ports that do not answer are skipped.
-
-    Raises:
-        StepFailed: a port serves another certificate.
-    """
-    certificates = {port: describe(pem) for port, pem in expected.items()}
-    seconds = member.settings.etcd_timeout
-    if problem := poll_until_ok(
-        lambda: _find_wrong_certificates(task, member, certificates), seconds, SERVED_POLL_SECONDS
-    ):
-        serials = dict.fromkeys(certificate.serial for certificate in certificates.values())
-        raise StepFailed(
-            "the new certificate is not served",
-            host=member.name,
-            expected=f"serial number {' and '.join(serials)} on every port that answers",
-            found=problem,
-            remedy="check which certificate file etcd was started with",
-        )
-
-
-def _find_wrong_certificates(task: Task, member: Member, expected: Mapping[int, CertificateInfo]) -> str:
-    """Describe the ports that serve a certificate other than the expected one; empty if there are no such ports."""
-    certificates = {
-        port: describe(pem)
-        for port, pem in served_certificates(task.host, task.nornir.config, member).items()
-        if port in expected and not isinstance(pem, Unknown)
-    }
-    return ", ".join(
-        f"{certificate.serial} on port {port}"
-        for port, certificate in certificates.items()
-        if certificate.fingerprint != expected[port].fingerprint
-    )
 
 
 def _has_expired(certificate: bytes, now: datetime) -> bool:

@@ -73,7 +73,7 @@ def write_manifest(  # noqa: PLR0913 - all but two are optional
     member = member_state(task, cluster, observation)
     paths = member.paths
     if planned is None:
-        text = _render_without_plan(task, member, cluster, observation, first_start)
+        text = render_without_plan(task, member, cluster, observation, first_start)
     else:
         text = complete_definition(planned, member, cluster, first_start)
     diff = definitions.restart_diff(member.definition, text, paths.definition)
@@ -142,7 +142,7 @@ def complete_definition(
     return with_first_start(planned, member, first_start) if first_start and not member.has_data else planned
 
 
-def _render_without_plan(
+def render_without_plan(
     task: Task,
     member: MemberState,
     cluster: Cluster,

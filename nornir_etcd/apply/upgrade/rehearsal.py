@@ -18,6 +18,8 @@ from typing import Any
 
 from nornir.core.task import Result, Task
 
+from nornir_etcd.apply.deployment.write import render_without_plan
+from nornir_etcd.apply.task_host import member_state
 from nornir_etcd.apply.temporary_etcd.supervise import supervision_script
 from nornir_etcd.deployment.modes import deploy_mode_of
 from nornir_etcd.deployment.runtimes.identity import IDENTITY
@@ -68,21 +70,32 @@ _RUNTIME_ERRORS = r"^(?:ctr: |docker: |Error: no etcd |Failed to start transient
 """The pattern of errors from the runtime or the shell, which show that etcd was never started."""
 
 
-def rehearse_upgrade(task: Task, cluster: Cluster, observation: ClusterObservation, *, planned: str) -> Result:
+def rehearse_upgrade(
+    task: Task,
+    cluster: Cluster,
+    observation: ClusterObservation | None = None,
+    *,
+    planned: str | None = None,
+    dry_run: bool | None = None,
+) -> Result:
     """Start the expected release on a copy of the member's data. The running member only has to serve a snapshot.
 
     Args:
         task: the Nornir task.
         cluster: the host's cluster.
-        observation: known state of the hosts and members.
-        planned: the member's new manifest.
+        observation: known state of the hosts and members; read again if not given.
+        planned: the member's new manifest. If None, it is rendered now.
+        dry_run: overrides Nornir's setting.
 
     Raises:
         StepFailed: the release does not start on the copy, or the host cannot try it.
         EtcdError: the member does not send a snapshot.
         RemoteError: the host could not be read.
     """
-    member = cluster_state(cluster, observation).member(task.host.name)
+    if task.is_dry_run(dry_run):
+        return Result(task.host)
+    member = cluster_state(cluster, observation).member(task.host.name) if observation else member_state(task, cluster)
+    planned = planned or render_without_plan(task, member, cluster, observation, None)
     for _ in range(MAX_ATTEMPTS):
         tried = _try_on_copy(task, member, member.settings.etcd_image, planned)
         if tried.exit_status not in {EXIT_ETCD_EXITED, EXIT_BAD_COPY}:

@@ -50,6 +50,7 @@ def arguments_for(
         "offer": _with_progress_paused(nr, prompts.offer) if can_ask else None,
         "confirm": get("confirm") or (_with_progress_paused(nr, prompts.ask_cluster_name) if can_ask else None),
         "pause": _with_progress_paused(nr, prompts.confirm) if get("pause") else None,
+        "builtin": session.builtin,
         "ssh": not (get("ssh") or session.endpoints),
     }
     if get("last"):

@@ -21,7 +21,7 @@ from nornir_etcd.cli.handlers.backup import BackupInventory, ErrorReporter, load
 from nornir_etcd.cli.handlers.inventory import ask_sudo_password, read_inventory
 from nornir_etcd.cli.interrupt import UNCHANGED, on_interrupt
 from nornir_etcd.cli.options import split_pairs
-from nornir_etcd.cli.progress_bars import TransferBars
+from nornir_etcd.engine.display.bars import TransferBars
 from nornir_etcd.exceptions import BackupDamaged, NornirEtcdError
 from nornir_etcd.model.backup_manifest import NEWEST, Backup
 from nornir_etcd.report.exit_codes import DAMAGED, USAGE

@@ -14,7 +14,7 @@ from nornir_etcd.cli import prompts
 from nornir_etcd.cli.handlers.hosts import run_in_parallel
 from nornir_etcd.cli.handlers.inventory import ask_sudo_password, read_inventory
 from nornir_etcd.cli.interrupt import on_interrupt
-from nornir_etcd.cli.progress_bars import TransferBars
+from nornir_etcd.engine.display.bars import TransferBars
 from nornir_etcd.engine.mistakes import check_access
 from nornir_etcd.exceptions import ImageError, InventoryError, NornirEtcdError, RemoteError
 from nornir_etcd.images.archive import archives_in, read_archive_images

@@ -7,8 +7,8 @@ from typing import Any
 from nornir.core import Nornir
 from nornir.core.inventory import Host
 
-from nornir_etcd.engine.files.scope import PLAIN_RUNS, RunScope, runbook_scope
 from nornir_etcd.engine.inventory import GROUP
+from nornir_etcd.engine.scope import PLAIN_RUNS, RunScope, runbook_scope
 from nornir_etcd.etcd_client.plugin import layered_variables
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.settings.layers import Unresolvable, Variables

@@ -61,6 +61,11 @@ class ReportData(Part):
         return any(cluster.changed for cluster in self.clusters)
 
     @property
+    def failed(self) -> bool:
+        """Whether the exit code is not 0, as `failed` of Nornir's results shows whether any host has failed."""
+        return self.exit_code != 0
+
+    @property
     def exit_code(self) -> int:
         """Return the exit code for this report: the worst of its clusters.
 

@@ -1,22 +1,15 @@
 """Describes `maintain` to the engine, with its readings, and reports what had filled a full database."""
 
-from collections.abc import Callable, Iterable
 from dataclasses import replace
-from functools import partial
-
-from nornir.core import Nornir
-from nornir.core.inventory import Inventory
 
 from nornir_etcd.apply.trial_start.run import try_starts
 from nornir_etcd.checks.data import database
-from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.members import consensus, data, reachability
 from nornir_etcd.engine.command import Command, Locks, has_quorum
-from nornir_etcd.engine.context import RunContext, never_interrupted
-from nornir_etcd.engine.one_cluster import run_command, run_default_sequence
+from nornir_etcd.engine.context import never_interrupted
+from nornir_etcd.engine.one_cluster import run_command
 from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import Situation
-from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.model.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.observe.apiserver import is_compacted_by_clients
@@ -29,7 +22,7 @@ from nornir_etcd.plan.data.maintenance import Maintenance, hosts_to_stop, plan_m
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.space import nospace_alarms
 from nornir_etcd.plan.start.verdict import needed_trial
-from nornir_etcd.report.model import ClusterReport, Finding
+from nornir_etcd.report.model import ClusterReport
 from nornir_etcd.report.usage.text import usage_sentence
 from nornir_etcd.runbooks.commands.live_usage import live_usage_command
 from nornir_etcd.runbooks.commands.move_leader import choose_leaders
@@ -43,7 +36,7 @@ def maintain_command(maintenance: Maintenance) -> Command:
         inputs=(maintenance,),
         surveys=choose_leaders,
         deep="always",
-        reads=(read_client_compaction, read_backups_if_unmanaged, read_offline_readiness),
+        reads=(expect_maintenance, read_client_compaction, read_backups_if_unmanaged, read_offline_readiness),
         plans=Planner(
             plan_maintenance,
             continues=SHORT_STOPS,
@@ -54,8 +47,13 @@ def maintain_command(maintenance: Maintenance) -> Command:
         preflight=Preflight(without_tls=None),
         locks=Locks(etcd=accepts_writes),
         checks=(reachability.check, data.check, database.check, consensus.check),
-        sequence=run_maintenance,
+        adds_to_report=with_usage_if_full,
     )
+
+
+def expect_maintenance(situation: Situation) -> Situation:
+    """Keep the checks from advising the command that has just run."""
+    return replace(situation, is_maintained=True)
 
 
 def read_client_compaction(situation: Situation) -> Situation:
@@ -82,33 +80,28 @@ def accepts_writes(state: ClusterState) -> bool:
     return has_quorum(state) and not nospace_alarms(state)
 
 
-def run_maintenance(
-    command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext
-) -> ClusterReport:
-    """Maintain a cluster. If its database was full or nearly full, report afterwards which keys had filled it.
+def with_usage_if_full(report: ClusterReport, situation: Situation) -> ClusterReport:
+    """Add to the report which keys had filled the database, if it was full or nearly full.
 
     Counting comes last so that it does not delay the repair. It uses this run's backup, which still has the compacted
     revisions. If there is no backup, or no key to decrypt it, the cluster's current keys are counted.
     """
-    checks = tuple(partial(_check_after_maintenance, check) for check in command.checks)
-    report = run_default_sequence(command._replace(checks=checks), nr, inventory, cluster, run)
+    run = situation.run
     was_full = any(step.action in (Action.COMPACT, Action.DISARM_NOSPACE) for step in report.plan)
     if not was_full or run.dry_run:
         return report
-    sources = [(live_usage_command(command.name), "the database now has")]
+    sources = [(live_usage_command(run.name), "the database now has")]
     if report.backup:
-        sources.insert(0, (backup_usage_command(command.name, report.backup.id), "the database was filled by"))
+        sources.insert(0, (backup_usage_command(run.name, report.backup.id), "the database was filled by"))
     run = run._replace(interrupted=never_interrupted)  # The repair is complete, so a signal leaves no work undone.
+    nr = situation.nr
+    leaving = tuple(host for host in situation.given.leaving if host.name in nr.inventory.hosts)
+    cluster = replace(situation.given, leaving=leaving)
     for counting, subject in sources:
-        counted = run_command(counting, nr, inventory, cluster, run)
+        counted = run_command(counting, nr, nr.inventory, cluster, run)
         if counted.usage:
             note = f"{subject}: {usage_sentence(counted.usage)}"
             return report.model_copy(update={"usage": counted.usage, "notes": [*report.notes, note]})
     return report.model_copy(
         update={"notes": [*report.notes, f"what fills the database is not known: {counted.error}"]}
     )
-
-
-def _check_after_maintenance(check: Callable[[ClusterFacts], Iterable[Finding]], facts: ClusterFacts) -> list[Finding]:
-    """Return the findings of a check, without the advice to run the command that has just run."""
-    return list(check(replace(facts, is_maintained=True)))

@@ -1,7 +1,7 @@
 """Describes `nightly` to the engine, and runs its parts on a cluster as far as the cluster's health allows."""
 
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime, timezone
 from functools import partial
 from typing import Any, Literal, NamedTuple, get_args
@@ -32,30 +32,33 @@ from nornir_etcd.model.night import NightRecord
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.backup import BackupOptions
 from nornir_etcd.plan.data.maintenance import Maintenance
-from nornir_etcd.plan.desired import Renewal
-from nornir_etcd.report.model import ClusterReport, StepStatus
+from nornir_etcd.plan.desired import Attended
+from nornir_etcd.report.model import ClusterReport, Report, StepStatus
 from nornir_etcd.report.parts import TEST_RESTORE_STEP, merge_reports
+from nornir_etcd.runbooks.calling import describe_call
+from nornir_etcd.runbooks.certs_renew import certs_renew
 from nornir_etcd.runbooks.commands.backup import backup_command
-from nornir_etcd.runbooks.commands.certs_renew import certs_renew_command
-from nornir_etcd.runbooks.commands.maintain import maintain_command
+from nornir_etcd.runbooks.commands.move_leader import choose_leaders
 from nornir_etcd.runbooks.commands.nightly_test_restore import run_nightly_test_restore
+from nornir_etcd.runbooks.custom.files.workspace_file import RunbookFile, find_runbook_file
+from nornir_etcd.runbooks.custom.sequence import RunbookCall, run_steps
+from nornir_etcd.runbooks.maintain import maintain
+from nornir_etcd.workspace import workspace_folder
 
 Part = Literal["backup", "prove", "maintain", "renew", "verify"]
 """The parts of the nightly job, in their order."""
 
 
-def nightly_command(without: Sequence[str] | None, maintenance: Maintenance) -> Command:
+def nightly_command(nr: Nornir, without: Sequence[str] | None, maintenance: Maintenance, builtin: bool) -> Command:
     """Return the `Command` that describes `nightly` with these arguments."""
     parts = parts_without(without or ())
-    night = NightlyJob(
-        parts,
-        backup=backup_command(BackupOptions()),
-        maintain=maintain_command(maintenance)._replace(checks=()),
-        renew=certs_renew_command(Renewal())._replace(name="nightly", inputs=(Renewal(),), checks=()),
-    )
+    workspace = workspace_folder(nr.inventory.defaults.data)
+    # The files are only imported when their parts begin, so that a broken one cannot prevent the backup.
+    files = {command: None if builtin else find_runbook_file(workspace, command) for command in (maintain, certs_renew)}
+    night = NightlyJob(parts, backup_command(BackupOptions()), maintenance.accept_restart, files)
     return Command(
         implies={"max_failures": sys.maxsize},
-        surveys=night.maintain.surveys if "maintain" in parts else None,
+        surveys=choose_leaders if "maintain" in parts else None,
         locks=Locks() if "maintain" in parts or "renew" in parts else None,
         checks=SUBJECTS,
         sequence=partial(run_nightly_job, night),
@@ -77,12 +80,25 @@ def parts_without(skipped: Sequence[str]) -> tuple[Part, ...]:
 
 
 class NightlyJob(NamedTuple):
-    """The parts of the nightly job that were selected, and the commands that carry them out, without final checks."""
+    """What a nightly job is to do.
+
+    Attributes:
+        parts: the parts that were selected.
+        backup: the command that saves the backup.
+        accept_restart: the argument of `maintain`.
+        files: the workspace's file for each command that changes the cluster; None if the built-in runbook runs.
+    """
 
     parts: tuple[Part, ...]
     backup: Command
-    maintain: Command
-    renew: Command
+    accept_restart: bool
+    files: Mapping[Callable[..., Report], RunbookFile | None]
+
+
+def _unattended(command: Command) -> Command:
+    """Return a command as a part of the job, which surveys and checks by itself, and cannot ask for a confirmation."""
+    inputs = tuple(value for value in command.inputs if not isinstance(value, Attended))
+    return command._replace(inputs=inputs, surveys=None, checks=())
 
 
 class _NightlyRun(NamedTuple):
@@ -97,6 +113,16 @@ class _NightlyRun(NamedTuple):
     def run_part(self, command: Command, **changed: Any) -> ClusterReport:
         """Run a command on the cluster, and return its report. `changed` replaces fields of the `RunContext`."""
         return run_command(command, self.nr, self.inventory, self.cluster, self.run._replace(**changed))
+
+    def run_change(
+        self, function: Callable[..., Report], arguments: Mapping[str, Any], **changed: Any
+    ) -> ClusterReport:
+        """Like `run_part`, for a command in whose place the workspace's file may run."""
+        file = self.night.files[function]
+        if file is None:
+            return self.run_part(_unattended(describe_call(function, self.nr, **arguments)), **changed)
+        call = RunbookCall(file, {}, arguments, reads_only=False, options_of=function, adjust=_unattended)
+        return self.run_part(Command(self.run.name, sequence=partial(run_steps, call)), **changed)
 
     def should_run(self, part: Part) -> bool:
         """Whether a part was selected, and the run is not interrupted."""
@@ -188,7 +214,7 @@ def _maintain_and_renew(
         notes.append(decision.note)
         if decision.runs:
             leaders = {} if decision.only_repairs else night.run.surveyed
-            reports.append(night.run_part(night.night.maintain, surveyed=leaders))
+            reports.append(night.run_change(maintain, {"accept_restart": night.night.accept_restart}, surveyed=leaders))
     # Without mutual TLS, certificates are not renewed; `verify` reports those that expire.
     if night.should_run("renew") and night.cluster.has_mutual_tls:
         settings = night.cluster.members[0].settings
@@ -199,5 +225,5 @@ def _maintain_and_renew(
         if decision.runs:
             # An unreachable host must not prevent the renewal on the other hosts.
             readable = {member.name for member in state.members if member.ssh == "ok"}
-            reports.append(night.run_part(night.night.renew, scope=night.run.scope & readable))
+            reports.append(night.run_change(certs_renew, {}, scope=night.run.scope & readable))
     return reports, list(filter(None, notes))

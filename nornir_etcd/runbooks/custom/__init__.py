@@ -10,5 +10,6 @@ is changed. For example, this runbook reboots all hosts without losing the quoru
             member.reboot()
 
 Begin reading in `run` and `decorator`, which are the public interface. `sequence` calls the user's function, `session`
-keeps its state, `turns` guards each member's turn, and `nodes` drains its Kubernetes node.
+keeps its state, `turns` guards each member's turn, and `nodes` drains its Kubernetes node. `planned` runs a command
+piece by piece, in the `order` of its tasks, and `files/` finds the workspace's file that takes the place of a command.
 """

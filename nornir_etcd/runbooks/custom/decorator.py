@@ -2,7 +2,15 @@
 
 import sys
 from collections.abc import Callable
-from inspect import Parameter, Signature, isasyncgenfunction, iscoroutinefunction, isgeneratorfunction, signature
+from inspect import (
+    Parameter,
+    Signature,
+    cleandoc,
+    isasyncgenfunction,
+    iscoroutinefunction,
+    isgeneratorfunction,
+    signature,
+)
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Annotated, Any, get_args, get_origin, get_type_hints, overload
 
@@ -27,6 +35,7 @@ if TYPE_CHECKING:
     from nornir.core import Nornir
 
     from nornir_etcd.report.model import Report
+    from nornir_etcd.runbooks.custom.files.workspace_file import RunbookFile
 
 Steps = Callable[..., object]
 """The type of a user's function, which takes a `Run` and the function's own options."""
@@ -100,28 +109,34 @@ def runbook(
     return _make_runbook(steps, reads_only=reads_only, options_of=options_of)
 
 
-def _make_runbook(steps: Steps, *, reads_only: bool, options_of: Runbook | None) -> Runbook:
+def in_place_of(command: Runbook, loaded: Any, file: "RunbookFile") -> Runbook:
+    """Return the runbook that a workspace's file has defined, with the name, help and options of a command."""
+    replacement = _make_runbook(loaded.steps, reads_only=loaded.reads_only, options_of=command, file=file)
+    text = cleandoc(command.__doc__ or "").partition("\nArgs:")[0]
+    replacement.__doc__ = f"{text}\nIn this workspace, the command runs {file.path}."
+    vars(replacement)["extra_options"] = vars(command)["extra_options"]
+    return replacement
+
+
+def _make_runbook(
+    steps: Steps, *, reads_only: bool, options_of: Runbook | None, file: "RunbookFile | None" = None
+) -> Runbook:
     common = _parameters(options_of or (_reading_signature if reads_only else _changing_signature))
     user_parameters = _user_parameters(steps, taken=common.keys() | _parameters(_changing_signature).keys())
+    runbook_name = vars(options_of)["command_name"] if file else steps.__name__
     reads_only = reads_only or "dry_run" not in common
     if not reads_only:  # The gate checks every user's task, even a task between the steps of a command.
         common.setdefault("accept_unknown", _parameters(_changing_signature)["accept_unknown"])
     parameters = Signature([*common.values(), *user_parameters.values()], return_annotation="Report")
 
     def run(nr: "Nornir", **arguments: Any) -> "Report":
-        from nornir_etcd.runbooks.custom.sequence import run_runbook  # noqa: PLC0415 - loads Nornir
+        from nornir_etcd.runbooks.custom.sequence import RunbookCall, run_runbook  # noqa: PLC0415 - loads Nornir
 
         parameters.bind(nr, **arguments)  # This raises TypeError for wrong arguments, like any call.
         shared = {name: value for name, value in arguments.items() if name not in user_parameters}
         user_arguments = {name: value for name, value in arguments.items() if name in user_parameters}
         return run_runbook(
-            result,
-            steps.__name__,
-            nr,
-            user_arguments=user_arguments,
-            shared=shared,
-            reads_only=reads_only,
-            options_of=options_of,
+            RunbookCall(file or result, user_arguments, shared, reads_only, options_of), runbook_name, nr
         )
 
     # Pickle needs these attributes to find the runbook by its name in another process.
@@ -129,9 +144,10 @@ def _make_runbook(steps: Steps, *, reads_only: bool, options_of: Runbook | None)
         setattr(run, name, getattr(steps, name))
     run.__signature__ = parameters  # type: ignore[attr-defined]  # help() and the command line read it
     run.__annotations__ = {name: parameter.annotation for name, parameter in parameters.parameters.items()}
-    run.steps = steps  # type: ignore[attr-defined]  # for `run_steps`
-    run.user_parameters = tuple(user_parameters)  # type: ignore[attr-defined]  # for the command line
-    run.extra_options = getattr(options_of, "extra_options", SCHEDULER_OPTIONS)  # type: ignore[attr-defined]  # as above
+    extra_options = [name for name in getattr(options_of, "extra_options", SCHEDULER_OPTIONS) if name != "builtin"]
+    # `run_steps` reads the first three, and the command line the others.
+    vars(run).update(steps=steps, reads_only=reads_only, options_of=options_of, runbook_name=runbook_name)
+    vars(run).update(user_parameters=tuple(user_parameters), extra_options=extra_options)
     result: Runbook = with_arguments(run)
     return result
 

@@ -14,7 +14,7 @@ from nornir_etcd.engine.reading import read_cluster
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.exceptions import LocksRefused
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.model.unfinished import ROLLOUTS
+from nornir_etcd.model.unfinished import ALL_WORK, ROLLOUTS
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.outages import broken_start_refusal
 from nornir_etcd.plan.planner import Planner, plan
@@ -30,6 +30,7 @@ from nornir_etcd.runbooks.custom.turns import (
     gate_refusal,
     observe_machine,
     outages_elsewhere,
+    require_locks,
     uncordon_left_nodes,
 )
 
@@ -39,6 +40,8 @@ _GUARDS = Planner(lambda *_: Plan(), independent_of=ROLLOUTS, refuses=(guards.ot
 It refuses a host whose etcd is not the inventory's member, a cluster without an inventory, differing member lists,
 and unfinished work that keeps members stopped. Each built-in command has its own list of guards.
 """
+_GUARDS_OF_CLEAN_UP = _GUARDS._replace(independent_of=ALL_WORK, needs_hosts=False)
+"""A lost host or unfinished work may be what the failure has left. Neither prevents the clean-up on the other hosts."""
 
 
 def read_members(session: RunbookSession) -> Situation:
@@ -49,11 +52,15 @@ def read_members(session: RunbookSession) -> Situation:
 
 def on_all_hosts(session: RunbookSession, call: TaskCall) -> AggregatedResult:
     """Run a task on all selected hosts at once, under the locks. The task must not disturb a member."""
-    session.before_change("on_all_hosts")
-    situation = _observe_and_guard(session)
-    with _hold_locks(session, situation, Locks(respects_hold=False)):
-        session.first_state = session.first_state or situation.state
+    session.before_change("on_all_hosts", is_own_task=True)
+    if session.is_in_plan or session.locks:  # The cluster has passed the guards, and is locked.
+        require_locks(session, session.cluster.name, session.locks.lost_for_repair() if session.locks else "")
         results = run_task(session, call, session.selected)
+    else:
+        situation = _observe_and_guard(session)
+        with _hold_locks(session, situation, Locks(respects_hold=False)):
+            session.first_state = session.first_state or situation.state
+            results = run_task(session, call, session.selected)
     session.end_if_failed()
     return results
 
@@ -111,7 +118,8 @@ def _observe_and_guard(session: RunbookSession) -> Situation:
     checked here: the gate does that before each turn.
     """
     situation = read_members(session)
-    if refusals := plan(_GUARDS, situation.desired, situation.observation, situation.content).refusals:
+    planner = _GUARDS_OF_CLEAN_UP if session.is_cleaning_up else _GUARDS
+    if refusals := plan(planner, situation.desired, situation.observation, situation.content).refusals:
         raise session.refuse(*refusals)
     return situation
 

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from nornir.core.task import AggregatedResult, MultiResult
 
     from nornir_etcd.report.model import ClusterReport, Report, StepReport
-    from nornir_etcd.runbooks.custom.commands import PlannedCommand
+    from nornir_etcd.runbooks.custom.planned import PlannedCommand
     from nornir_etcd.runbooks.custom.session import RunbookSession
     from nornir_etcd.runbooks.custom.turns import MemberTurn
 
@@ -56,8 +56,9 @@ class Member:
         from nornir_etcd.runbooks.custom.tasks import TaskCall, run_task
 
         call = TaskCall(task, arguments, name, hide_output, reads=True)
-        results = run_task(self._session, call, [self.name])
-        self._session.end_if_failed()
+        with self._session.own_work():
+            results = run_task(self._session, call, [self.name])
+            self._session.end_if_failed()
         return results[self.name]
 
     def run(
@@ -81,7 +82,8 @@ class Member:
         """
         from nornir_etcd.runbooks.custom.tasks import TaskCall
 
-        return self._require_turn().run(TaskCall(task, arguments, name, hide_output, in_dry_run=in_dry_run))
+        with self._session.own_work():
+            return self._require_turn("run").run(TaskCall(task, arguments, name, hide_output, in_dry_run=in_dry_run))
 
     def drain(
         self, *, timeout: float = 600, delete_emptydir_data: bool = False, delete_bare_pods: bool = False
@@ -99,7 +101,7 @@ class Member:
         from nornir_etcd.plan.drain import DrainOptions
 
         _check_timeout(timeout)
-        self._require_turn().drain(DrainOptions(timeout, delete_emptydir_data, delete_bare_pods))
+        self._require_turn("drain").drain(DrainOptions(timeout, delete_emptydir_data, delete_bare_pods))
 
     def reboot(self, *, timeout: float = 600) -> None:
         """Check again that the machine may stop, reboot it, and wait until its members are healthy.
@@ -107,9 +109,10 @@ class Member:
         Args:
             timeout: seconds until the host must be back.
         """
-        self._require_turn().reboot(timeout)
+        self._require_turn("reboot").reboot(timeout)
 
-    def _require_turn(self) -> MemberTurn:
+    def _require_turn(self, method: str) -> MemberTurn:
+        self._session.refuse_after_end(f"{self.name}: member.{method}")
         if self._turn is None or self._turn.is_over:
             raise InventoryError(f"{self.name} can only be changed in its turn of `one_at_a_time`")
         return self._turn
@@ -122,12 +125,15 @@ class PlannedMember(Member):
         super().__init__(session, turn.host, turn)
         self._planned = planned
 
-    def apply(self) -> None:
+    def apply(self, task: NornirTask | None = None) -> None:
         """Carry out the plan's steps for this member, with their safety checks, and roll back if they fail.
 
-        If you do not call this method, the steps are carried out at the end of the loop's body.
+        The steps that you do not apply are carried out at the end of the loop's body.
+
+        Args:
+            task: carry out the steps only up to those of this task, such as `tasks.move_leader`.
         """
-        self._planned.apply_turn(self._require_turn())
+        self._planned.apply_turn(self._require_turn("apply"), task)
 
 
 class Plan:
@@ -142,10 +148,14 @@ class Plan:
         """The planned steps, with their diffs. Some commands plan more steps after these are done."""
         return self._planned.steps
 
-    def apply(self) -> None:
-        """Lock the cluster, carry out all steps, and run the command's checks."""
-        for _ in self.one_at_a_time():
-            pass
+    def apply(self, task: NornirTask | None = None) -> None:
+        """Lock the cluster, carry out all steps, and run the command's checks.
+
+        Args:
+            task: carry out the steps only up to those of this task, such as `tasks.pull_image`. If the plan has none,
+                nothing happens. The steps that you do not name still run, at the latest when your function returns.
+        """
+        self._planned.apply(task)
 
     def one_at_a_time(self) -> Iterator[PlannedMember]:
         """Apply the plan, and yield each member before it is restarted. The other steps run between the turns."""
@@ -157,7 +167,7 @@ class Run:
     """A runbook's run on one cluster. Everything it does appears in the report, as steps and findings.
 
     A refusal, a failed step or an interrupt ends the runbook: the method raises an exception that leaves your function,
-    and no further step runs.
+    and no further step runs. Only your own tasks in a `finally` block or at the end of a `with` block still do.
     """
 
     def __init__(self, session: RunbookSession) -> None:
@@ -190,8 +200,9 @@ class Run:
         """
         from nornir_etcd.runbooks.custom.tasks import TaskCall, run_task
 
-        results = run_task(self._session, TaskCall(task, arguments, name, hide_output, reads=True), self.hosts)
-        self._session.end_if_failed(reading_continues=True)
+        with self._session.own_work():
+            results = run_task(self._session, TaskCall(task, arguments, name, hide_output, reads=True), self.hosts)
+            self._session.end_if_failed(reading_continues=True)
         return results
 
     def on_all_hosts(
@@ -210,7 +221,8 @@ class Run:
         from nornir_etcd.runbooks.custom.hosts import on_all_hosts
         from nornir_etcd.runbooks.custom.tasks import TaskCall
 
-        return on_all_hosts(self._session, TaskCall(task, arguments, name, hide_output, in_dry_run=in_dry_run))
+        with self._session.own_work():
+            return on_all_hosts(self._session, TaskCall(task, arguments, name, hide_output, in_dry_run=in_dry_run))
 
     def one_at_a_time(self, is_done: Callable[[Member], object] | None = None) -> Iterator[Member]:
         """Yield the selected members under the cluster's locks, the leader last.
@@ -243,7 +255,7 @@ class Run:
 
     def plan(self, command: Callable[..., Report], /, **arguments: Any) -> Plan:
         """Observe the cluster, and return the plan of a command, such as `nornir_etcd.upgrade`. See `command`."""
-        from nornir_etcd.runbooks.custom.commands import PlannedCommand
+        from nornir_etcd.runbooks.custom.planned import PlannedCommand
 
         return Plan(self._session, PlannedCommand(self._session, command, arguments))
 

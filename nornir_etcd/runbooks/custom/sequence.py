@@ -29,9 +29,11 @@ from nornir_etcd.report.members import member_reports
 from nornir_etcd.report.model import ClusterReport, Outcome, Report
 from nornir_etcd.report.parts import merge_runbook_reports
 from nornir_etcd.runbooks.calling import describe_call
+from nornir_etcd.runbooks.custom.files.workspace_file import RunbookFile, load_runbook
 from nornir_etcd.runbooks.custom.hosts import read_members
 from nornir_etcd.runbooks.custom.run import Run
-from nornir_etcd.runbooks.custom.session import RunbookEnded, RunbookSession
+from nornir_etcd.runbooks.custom.session import CalledCommand, RunbookEnded, RunbookSession
+from nornir_etcd.workspace import workspace_folder
 
 logger = logging.getLogger(__name__)
 
@@ -40,48 +42,39 @@ class RunbookCall(NamedTuple):
     """The call of a user's runbook, as data that can be sent to another process.
 
     Attributes:
-        runbook: the function that `@runbook` has returned.
+        runbook: the function that `@runbook` has returned, or the workspace's file that has it.
         user_arguments: the arguments of the user's function.
         shared: the arguments that commands within the runbook inherit.
         reads_only: whether the runbook has promised to change nothing.
+        options_of: the command whose arguments the runbook takes, if any. A file runs in place of this command.
+        adjust: see `CalledCommand`.
     """
 
-    runbook: Callable[..., object]
+    runbook: Callable[..., object] | RunbookFile
     user_arguments: Mapping[str, Any]
     shared: Mapping[str, Any]
     reads_only: bool
+    options_of: Callable[..., Report] | None = None
+    adjust: Callable[[Command], Command] | None = None
 
 
-def run_runbook(
-    runbook: Callable[..., Report],
-    runbook_name: str,
-    nr: Nornir,
-    *,
-    user_arguments: Mapping[str, Any],
-    shared: Mapping[str, Any],
-    reads_only: bool,
-    options_of: Callable[..., Report] | None,
-) -> Report:
+def run_runbook(call: RunbookCall, name: str, nr: Nornir) -> Report:
     """Run a user's runbook on the selected clusters, as a `Command` whose sequence calls the user's function.
 
     Args:
-        runbook: the function that `@runbook` has returned.
-        runbook_name: the name for reports, events and locks.
+        call: the call. Its `shared` has all arguments that the user's function does not declare, such as `hosts`.
+        name: the name for reports, events and locks.
         nr: Nornir with the inventory.
-        user_arguments: the arguments that the user's function declares.
-        shared: all other arguments, such as `hosts`.
-        reads_only: whether the runbook has promised to change nothing.
-        options_of: the command whose arguments the runbook takes, if any.
     """
-    call = RunbookCall(runbook, user_arguments, inherited_arguments(shared), reads_only)
-    command_arguments = {name: value for name, value in shared.items() if name != "accept_unknown"}
+    command_arguments = {name: value for name, value in call.shared.items() if name != "accept_unknown"}
     command = Command(
-        runbook_name,
-        implies=describe_call(options_of, nr, **command_arguments).implies if options_of else {},
-        locks=None if reads_only else Locks(),
-        sequence=partial(run_steps, call),
+        name,
+        implies=describe_call(call.options_of, nr, **command_arguments).implies if call.options_of else {},
+        locks=None if call.reads_only else Locks(),
+        loads=partial(load_runbook, call.runbook) if isinstance(call.runbook, RunbookFile) else None,
+        sequence=partial(run_steps, call._replace(shared=inherited_arguments(call.shared))),
     )
-    return run_clusters(command, nr, RunOptions().with_arguments(shared))
+    return run_clusters(command, nr, RunOptions().with_arguments(call.shared))
 
 
 def inherited_arguments(arguments: Mapping[str, Any]) -> dict[str, Any]:
@@ -93,24 +86,37 @@ def inherited_arguments(arguments: Mapping[str, Any]) -> dict[str, Any]:
 def run_steps(
     call: RunbookCall, command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext
 ) -> ClusterReport:
-    """Call the user's function, and return the cluster's report."""
+    """Call the user's function, and return the cluster's report.
+
+    Raises:
+        InventoryError: the runbook's file cannot be loaded.
+    """
+    runbook: Any = call.runbook
+    called = None
+    files = []
+    if isinstance(runbook, RunbookFile) and call.options_of:
+        files.append(runbook.path)
+        runbook = load_runbook(runbook, workspace_folder(inventory.defaults.data))
+        called = CalledCommand(runbook.options_of, call.options_of, call.adjust)
     with ExitStack() as resources:
         limited = resources.enter_context(nornir_of(command, nr, inventory, cluster, run))
-        session = RunbookSession(limited, inventory, cluster, run, call.shared, call.reads_only, resources)
-        error = _call_function(call, session)
-        session.close_loops()
-        if error:
+        session = RunbookSession(limited, inventory, cluster, run, call.shared, call.reads_only, resources, called)
+        steps = runbook.steps
+        errors = [_error_of(partial(steps, Run(session), **call.user_arguments), steps, session)]
+        errors += [_error_of(end, steps, session) for end in (session.close_loops, *session.unfinished_plans)]
+        for error in filter(None, errors):
             session.add_part(session.part(Outcome.FAILED, error=error))
         session.end_steps()
-        return _final_report(session)
+        report = _final_report(session)
+    notes = [f"{path} ran in place of the built-in runbook" for path in files]
+    return report.model_copy(update={"runbook_files": files, "notes": [*notes, *report.notes]})
 
 
-def _call_function(call: RunbookCall, session: RunbookSession) -> str:
-    """Call the user's function. Return its error as one line, or an empty string if it has raised none."""
-    steps = call.runbook.steps  # type: ignore[attr-defined]  # as `@runbook` has set it
+def _error_of(work: Callable[[], object], steps: Any, session: RunbookSession) -> str:
+    """Call the user's function `steps`, or finish what it has left. Return the error as one line; empty if none."""
     try:
         with users_code(dry_run=session.run.dry_run):
-            steps(Run(session), **call.user_arguments)
+            work()
     except RunbookEnded:
         return ""
     except (Exception, SystemExit) as error:  # A user's code may raise anything.

@@ -1,9 +1,9 @@
 """The state of a user's runbook on one cluster: what it has done so far, and whether it may continue."""
 
 from collections.abc import Callable, Generator, Iterator, Mapping
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 from weakref import WeakSet
 
 from nornir.core import Nornir
@@ -11,13 +11,16 @@ from nornir.core.inventory import Hosts, Inventory
 
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.locks.cluster import ClusterLocks
+from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.report.model import REBOOT, TASK, ClusterReport, Outcome, StepReport, StepStatus
+from nornir_etcd.report.parts import outcome_of_tasks
 from nornir_etcd.report.refusal import refusal_fields
+from nornir_etcd.runbooks.custom.source import is_clean_up
 
 _Turn = TypeVar("_Turn")
 _Member = TypeVar("_Member")
@@ -25,6 +28,33 @@ _Member = TypeVar("_Member")
 
 class RunbookEnded(BaseException):
     """The exception that ends a user's function. It is not an `Exception`, so `except Exception` lets it pass."""
+
+
+def planned_step(host: str, action: str, name: str, reason: str, step_ids: set[str]) -> StepReport:
+    """Return the report of a step that no planner has made. Its ID is added to `step_ids`, in which it is new."""
+    step_id = f"{host}/{name}"
+    number = 1
+    while step_id in step_ids:
+        number += 1
+        step_id = f"{host}/{name}-{number}"
+    step_ids.add(step_id)
+    conditions = dict.fromkeys(("precondition", "proof", "undo"), "")
+    fields = {"id": step_id, "host": host, "action": action, "reason": reason, "disruptive": False}
+    return StepReport.model_validate(fields | conditions | {"task_name": name if action == TASK else ""})
+
+
+class CalledCommand(NamedTuple):
+    """The command in whose place a workspace's file runs.
+
+    Attributes:
+        in_file: the command that the file names, such as `certs`.
+        function: the command that this name stands for in this run, such as `certs_renew`.
+        adjust: a function that returns the variant of that command which `nightly` needs; None for no variant.
+    """
+
+    in_file: Callable[..., Any]
+    function: Callable[..., Any]
+    adjust: Callable[[Command], Command] | None = None
 
 
 @dataclass
@@ -39,6 +69,7 @@ class RunbookSession:
         shared: the arguments that commands within the runbook inherit.
         reads_only: whether the runbook has promised to change nothing.
         resources: the stack that is closed when the runbook ends.
+        called: the command in whose place the runbook runs; None if the runbook was called by itself.
         parts: the reports of the finished parts of the runbook, in order. A part is a command or a series of steps.
         applied: the steps since the last finished part.
         locks: the locks that the runbook holds; None if it holds none.
@@ -47,6 +78,9 @@ class RunbookSession:
         cordoned: the hosts whose nodes this runbook may have cordoned, each with the report's note if that stays so.
         turn_of: the host whose turn it is; empty outside a loop.
         is_in_plan: whether `applied` belongs to a command's plan, whose own report will list these steps.
+        open_plan: the command whose tasks the runbook is naming, until its loop has ended; otherwise empty.
+        unfinished_plans: the functions that finish the plans which the runbook has begun.
+        changes: the number of tasks and commands that have changed something.
         is_stopped: whether the operator or the user's code has ended the runbook early.
         is_stale: whether anything was changed, or listed in a dry run, since the last checks.
     """
@@ -58,6 +92,7 @@ class RunbookSession:
     shared: Mapping[str, Any]
     reads_only: bool
     resources: ExitStack
+    called: CalledCommand | None = None
     parts: list[ClusterReport] = field(default_factory=list)
     applied: Applied = field(default_factory=Applied)
     locks: ClusterLocks | None = None
@@ -66,8 +101,12 @@ class RunbookSession:
     cordoned: dict[str, str] = field(default_factory=dict)
     turn_of: str = ""
     is_in_plan: bool = False
+    open_plan: str = ""
+    unfinished_plans: list[Callable[[], None]] = field(default_factory=list)
+    changes: int = 0
     is_stopped: bool = False
     is_stale: bool = False
+    _failures_before_clean_up: int | None = None
     _step_ids: set[str] = field(default_factory=set)
     _loops: "WeakSet[Generator[Any, None, None]]" = field(default_factory=WeakSet)
 
@@ -97,12 +136,44 @@ class RunbookSession:
         """Whether another step may start: nothing has failed or was refused, and nobody has stopped the run."""
         return not (self.has_failed or self.is_stopped)
 
-    def end_if_failed(self, *, reading_continues: bool = False) -> None:
-        """Raise `RunbookEnded` after a failure, a refusal or a stop.
+    @property
+    def is_cleaning_up(self) -> bool:
+        """Whether the call in progress is clean-up, which neither an earlier failure nor a signal prevents."""
+        return self._failures_before_clean_up is not None
 
-        With `reading_continues`, only a stop ends a read-only runbook.
+    @contextmanager
+    def own_work(self) -> Iterator[None]:
+        """Surround a call that runs a user's task or only checks. It is clean-up if it comes from a `finally` block."""
+        outer = self._failures_before_clean_up
+        self._failures_before_clean_up = self._failures() if is_clean_up(RunbookEnded) else None
+        try:
+            yield
+        finally:
+            self._failures_before_clean_up = outer
+
+    def _failures(self) -> int:
+        steps = (*self.applied.steps, *(step for part in self.parts for step in part.plan))
+        others = sum(len(part.refusals) + bool(part.error) for part in self.parts)
+        return others + sum(step.status is StepStatus.FAILED for step in steps)
+
+    def _has_ended(self, *, reading_continues: bool) -> bool:
+        may_fail = reading_continues and self.reads_only
+        if self._failures_before_clean_up is not None:
+            return not may_fail and self._failures() > self._failures_before_clean_up
+        return self.is_stopped or (self.has_failed and not may_fail)
+
+    def end_if_failed(self, *, reading_continues: bool = False) -> None:
+        """Raise `RunbookEnded` after a failure, a refusal or a stop. Clean-up only ends at its own failure.
+
+        With `reading_continues`, a failure does not end a read-only runbook.
         """
-        if self.is_stopped or (self.has_failed and not (reading_continues and self.reads_only)):
+        if self._has_ended(reading_continues=reading_continues):
+            raise RunbookEnded
+
+    def refuse_after_end(self, what: str) -> None:
+        """Raise `RunbookEnded` if the runbook has ended, and note in the report that its call `what` did nothing."""
+        if self._has_ended(reading_continues=True):
+            self.add_note(f"{what} was refused, because the runbook had ended; only your own tasks run as clean-up")
             raise RunbookEnded
 
     def before_work(self, *, reading_continues: bool = False) -> None:
@@ -111,38 +182,44 @@ class RunbookSession:
         A signal only counts before work that it prevents. So a runbook whose last step was running is complete.
         """
         self.end_if_failed(reading_continues=reading_continues)
-        if not self.applied.must_finish and self.run.interrupted():
+        if not self.is_cleaning_up and not self.applied.must_finish and self.run.interrupted():
             self.is_stopped = True
             raise RunbookEnded
 
-    def before_change(self, what: str) -> None:
+    def before_change(self, what: str, *, is_own_task: bool = False) -> None:
         """Raise an error unless the runbook may now begin `what`, an operation that takes the cluster's locks.
 
-        It may not after a failure or a stop, if it is declared `reads_only`, or during a member's turn.
+        It may not after a failure or a stop, if it is declared `reads_only`, or during a member's turn. Between the
+        tasks of a plan, only the user's own tasks may run.
         """
+        self.refuse_after_end(what)
         self.before_work()
         if self.reads_only:
             raise InventoryError(f"{what} may change hosts, and the runbook only reads; remove reads_only=True")
-        if self.turn_of:
+        if self.turn_of and not self.is_cleaning_up:
             raise InventoryError(f"{what} cannot be used inside a loop of `one_at_a_time`; move it before or after")
+        if is_own_task:
+            return
+        if self.open_plan:
+            raise InventoryError(f"{what} cannot run between the tasks of {self.open_plan}; move it before or after")
+        self.finish_plans()
+        self.end_if_failed()
+
+    def finish_plans(self) -> None:
+        """Run the checks that are left of earlier plans, unless the runbook is between the tasks of one."""
+        while self.unfinished_plans and not self.open_plan:
+            self.unfinished_plans.pop(0)()
 
     def new_step(self, host: str, action: str, name: str, reason: str, *, disruptive: bool = False) -> StepReport:
         """Return the report of a planned step, with an ID that is unique in this session."""
-        step_id = f"{host}/{name}"
-        number = 1
-        while step_id in self._step_ids:
-            number += 1
-            step_id = f"{host}/{name}-{number}"
-        self._step_ids.add(step_id)
-        conditions = dict.fromkeys(("precondition", "proof", "undo"), "")
-        fields = {"id": step_id, "host": host, "action": action, "reason": reason, "disruptive": disruptive}
-        return StepReport.model_validate(fields | conditions | {"task_name": name if action == TASK else ""})
+        return planned_step(host, action, name, reason, self._step_ids).model_copy(update={"disruptive": disruptive})
 
     def add_step(self, step: StepReport) -> None:
         """Add a step that has ended, or that a dry run lists."""
         self.applied.steps.append(step)
         if step.action in {TASK, REBOOT} and (step.changed or step.status is StepStatus.PLANNED):
             self.is_stale = True
+            self.changes += 1
 
     def add_note(self, note: str) -> None:
         """Add a message for the operator to the report."""
@@ -159,13 +236,7 @@ class RunbookSession:
         if self.is_in_plan:
             return
         if applied.steps or applied.notes:
-            is_planned = any(step.status is StepStatus.PLANNED for step in applied.steps)
-            if applied.failed:
-                outcome = Outcome.FAILED
-            elif is_planned:
-                outcome = Outcome.PLANNED
-            else:
-                outcome = Outcome.CHECKED
+            outcome = outcome_of_tasks(applied.steps)
             self.parts.append(self.part(outcome, plan=applied.steps, notes=list(applied.notes)))
         self.applied = Applied()
 

@@ -15,7 +15,7 @@ from nornir.core.task import AggregatedResult, MultiResult, Result, Task
 
 from nornir_etcd.apply.hosts.shell import shell
 from nornir_etcd.engine.files.put import put_file
-from nornir_etcd.engine.files.scope import RunbookScope, in_runbook
+from nornir_etcd.engine.scope import RunbookScope, in_runbook
 from nornir_etcd.exceptions import CommandFailed, InventoryError, NornirEtcdError, one_line
 from nornir_etcd.report.model import TASK, StepReport, StepStatus
 from nornir_etcd.report.task_output import failure_line
@@ -90,7 +90,7 @@ def run_task(session: RunbookSession, call: TaskCall, hosts: Sequence[str]) -> A
         return _empty_results(session.nr, call, hosts)
     results = _run(session, call, steps, is_dry=is_dry)
     for host, step in steps.items():
-        session.add_step(_with_results(step, call, results[host], is_dry=is_dry))
+        session.add_step(with_results(step, call, results[host], is_dry=is_dry))
     return results
 
 
@@ -167,7 +167,7 @@ def _call_task(call: TaskCall, task: Task, arguments: Mapping[str, Any]) -> Resu
     return result if isinstance(result, Result) else Result(task.host, result=result)
 
 
-def _with_results(step: StepReport, call: TaskCall, results: MultiResult, *, is_dry: bool) -> StepReport:
+def with_results(step: StepReport, call: TaskCall, results: MultiResult, *, is_dry: bool) -> StepReport:
     """Return the step with the results of its task and subtasks. A subtask's handled failure does not fail the step."""
     has_failed = results[0].failed
     if has_failed:
@@ -199,6 +199,8 @@ def _as_text(value: object) -> str:
         return ""
     if isinstance(value, bytes):
         return value.decode(errors="replace")
+    if isinstance(value, set | frozenset):
+        return "\n".join(sorted(map(str, value)))
     if isinstance(value, dict | list):
         try:
             return json.dumps(value, indent=2, ensure_ascii=False, default=str)

@@ -5,7 +5,7 @@ treated as a stop of the whole machine, including the members of other clusters 
 
 The invariant is that a task that may disturb a member only runs while the locks are held and the gate's permission is
 in `MemberTurn.allowed`. The permission ends when the turn waits for the machine's members to be healthy again. The next
-turn begins only after that wait has succeeded.
+turn begins only after that wait has succeeded. The one exception is clean-up: see `MemberTurn.run`.
 
 For example, a runbook calls `member.run(install)` and then `member.reboot()` on the leader's host:
 
@@ -105,12 +105,13 @@ def uncordon_left_nodes(session: RunbookSession, pending: Collection[str] = ()) 
         if not session.run.dry_run:
             _await_serving(session, host, [])
         session.before_work()
-        _require_locks(session, host, session.locks.lost() if session.locks else "")
+        require_locks(session, host, session.locks.lost() if session.locks else "")
         TurnNode(session, host).release(is_back=True)
         session.end_if_failed()
 
 
-def _require_locks(session: RunbookSession, host: str, lost_reason: str) -> None:
+def require_locks(session: RunbookSession, host: str, lost_reason: str) -> None:
+    """End the runbook if there is a reason why a lock may be lost."""
     if lost_reason:
         problem = f"not changed: another operator may be changing the cluster: {lost_reason}"
         raise session.refuse(Refusal("lock.lost", host, problem, remedy=AGAIN))
@@ -148,6 +149,7 @@ class MemberTurn:
         situation: a reading of the cluster from before the turn, for events and built-in steps.
         repaired: the hosts whose members a dry run expects to serve by now, even if they are down.
         pending: the hosts whose turns are still to come.
+        has_begun: whether the gate has allowed a task or a planned step in this turn.
         is_over: whether the turn has ended.
         allowed: the observation on which the gate has allowed the machine to stop; None if the gate must check first.
         is_gate_due: whether the gate must check again in spite of `allowed`, because a drain has taken time.
@@ -162,6 +164,7 @@ class MemberTurn:
     situation: Situation
     repaired: frozenset[str] = frozenset()
     pending: frozenset[str] = frozenset()
+    has_begun: bool = False
     is_over: bool = False
     allowed: ObservedMachine | None = None
     is_gate_due: bool = False
@@ -178,15 +181,21 @@ class MemberTurn:
     def run(self, call: TaskCall, seconds: float = 0) -> MultiResult:
         """Run a task that may disturb the member. Pass the gate first, unless its permission is still in `allowed`.
 
-        `seconds` is the time limit of the task, if it is known.
+        `seconds` is the time limit of the task, if it is known. Clean-up undoes what the turn has done, so the gate is
+        only asked if the turn has done nothing: another member's failure must not keep this one out of service.
         """
-        self._require_permission()
+        is_clean_up = self.session.is_cleaning_up
+        if is_clean_up and self.has_begun:
+            self._require_locks()
+        else:
+            self._require_permission()
         if not self.session.run.dry_run:
             self.is_disturbed = True
-            self.node.can_undo = False
+            self.node.can_undo &= is_clean_up
             self._announce_restart(seconds)
         results = run_task(self.session, call, [self.host])
-        self.is_rebooted = call.action == REBOOT
+        if not is_clean_up:
+            self.is_rebooted = call.action == REBOOT
         self.session.end_if_failed()
         return results[self.host]
 
@@ -219,7 +228,8 @@ class MemberTurn:
             return
         machine = await_starting_apiservers(session, self._lock_and_observe(), time.monotonic())
         refusal = gate_refusal(session, machine, has_begun=self.is_disturbed)
-        if refusal and not session.run.interrupted():  # A member that has just returned may still be connecting.
+        # A member that has just returned may still be connecting.
+        if refusal and (session.is_cleaning_up or not session.run.interrupted()):
             time.sleep(SETTLE_SECONDS)
             machine = machine.observed_again()
             refusal = gate_refusal(session, machine, has_begun=self.is_disturbed)
@@ -231,6 +241,7 @@ class MemberTurn:
         session.first_state = session.first_state or machine.tenants[0].state
         self.allowed = self.allowed or machine
         self.is_gate_due = False
+        self.has_begun = True
         session.before_work()
 
     def await_health(self) -> None:
@@ -298,7 +309,7 @@ class MemberTurn:
     def _hand_over(self, colocated: ColocatedCluster) -> None:
         """Move the leadership of a cluster away from the machine, if its leader runs there and nothing has failed."""
         wave = hand_over_steps(colocated.state, colocated.hosts)
-        if not wave or self.session.has_failed:
+        if not wave or not self.session.may_continue:
             return
         if refusal := wave_refusal(wave, colocated.state):
             raise self.session.refuse(refusal)
@@ -308,9 +319,10 @@ class MemberTurn:
 
     def _lost_lock_reason(self) -> str:
         # An earlier task may have stopped a member that its quorum needs, and the next task may be the one to start it.
-        lost = ClusterLocks.lost_for_repair if self.is_disturbed else ClusterLocks.lost
+        is_repair = self.is_disturbed or self.session.is_cleaning_up
+        lost = ClusterLocks.lost_for_repair if is_repair else ClusterLocks.lost
         all_locks = [self.session.locks, *self.neighbours]
         return "; ".join(reason for locks in all_locks if locks and (reason := lost(locks)))
 
     def _require_locks(self) -> None:
-        _require_locks(self.session, self.host, self._lost_lock_reason())
+        require_locks(self.session, self.host, self._lost_lock_reason())

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from nornir_etcd.lab.machine import attempts
 from nornir_etcd.lab.processes import CGROUPS, TOP_CGROUP
-from tests.needs import cannot_run
+from nornir_etcd.testing import cannot_run
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.lab.machine import run_program
+from nornir_etcd.testing import cannot_run
 from tests.lab.slowness import cgroups
-from tests.needs import cannot_run
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -16,7 +16,7 @@ from nornir.plugins.runners import SerialRunner
 from nornir_etcd.apply import gate, waves
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import ApplyContext, _RunningStep, error_line, step_report
-from nornir_etcd.apply.turns import run_to_end
+from nornir_etcd.apply.stops import run_to_end
 from nornir_etcd.engine.context import never_interrupted
 from nornir_etcd.exceptions import BackupError, CommandFailed, EtcdUnreachable, StepFailed
 from nornir_etcd.plan.actions import Action
@@ -27,6 +27,7 @@ from nornir_etcd.report.model import StepStatus
 from tests.mentions import Mentions
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.commands import command_of, desired_by
+from tests.unit.in_one_part import in_one_part
 from tests.unit.report import samples
 
 if TYPE_CHECKING:
@@ -157,7 +158,7 @@ def test_after_an_interrupt_no_wave_starts_unless_no_member_would_run(
         worked_on.extend(step.host for step in steps)
         applied.steps += [step_report(step, status=StepStatus.DONE) for step in steps]
 
-    monkeypatch.setattr(waves, "run_host_steps", on_hosts)
+    monkeypatch.setattr(waves, "run_in_parts", in_one_part(on_hosts))
     run = context(interrupted=lambda: bool(worked_on))._replace(
         desired=SimpleNamespace(cluster=world.cluster, definitions={})
     )  # type: ignore[arg-type]
@@ -181,7 +182,7 @@ def test_a_new_host_gets_image_and_files_side_by_side_and_starts_only_with_both(
         status = StepStatus.FAILED if steps[0].action is failing else StepStatus.DONE
         applied.steps += [step_report(step, status=status) for step in steps]
 
-    monkeypatch.setattr(waves, "run_host_steps", on_hosts)
+    monkeypatch.setattr(waves, "run_in_parts", in_one_part(on_hosts))
     actions = [Action.PULL_IMAGE, Action.PREPARE_MEMBER, Action.START_MEMBER]
     run = context()._replace(desired=SimpleNamespace(cluster=world.cluster, accept_downtime=False, definitions={}))  # type: ignore[arg-type]
     applied = run_to_end(
@@ -229,11 +230,11 @@ def test_of_members_that_start_together_the_failed_one_is_rolled_back(monkeypatc
         statuses = (StepStatus.DONE, StepStatus.FAILED, StepStatus.DONE)
         applied.steps += [step_report(step, status=status) for step, status in zip(steps, statuses, strict=True)]
 
-    monkeypatch.setattr(waves, "run_host_steps", on_hosts)
+    monkeypatch.setattr(waves, "run_in_parts", in_one_part(on_hosts))
     monkeypatch.setattr(waves, "needs_new_observation", lambda *_: False)
     monkeypatch.setattr(waves, "pass_gate", lambda *_: None)
     monkeypatch.setattr(waves, "plan_and_run_rollback", lambda _, step, *__: f"tried on {step.host}")
     desired = desired_by(command_of("deploy"), world.cluster, world.expected, world.names, NOW)
     applied = Applied()
-    waves._run_wave(context()._replace(desired=desired), wave, world.observe(), applied)
+    run_to_end(waves._run_wave(context()._replace(desired=desired), (wave,), world.observe(), applied))
     assert [step.error for step in applied.steps] == ["", "tried on master-2", ""]

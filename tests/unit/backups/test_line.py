@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 
     from nornir.core import Nornir
 
-    from nornir_etcd.apply.turns import Turn
+    from nornir_etcd.apply.stops import Stop
     from nornir_etcd.engine.situation import ClusterProgress
 
 KEEP = RetentionPolicy(last=1, hourly=0, daily=0, weekly=0)
@@ -149,7 +149,7 @@ def test_a_backup_of_a_former_cluster_is_not_recent_enough_for_a_change(tmp_path
 def empty(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Nornir:
     """Hosts without anything on them. A run ends before it takes their locks."""
 
-    def attempt(_: changes.ChangeRunner, prepared: ClusterProgress) -> Generator[Turn, None, ClusterProgress]:
+    def attempt(_: changes.ChangeRunner, prepared: ClusterProgress) -> Generator[Stop, None, ClusterProgress]:
         yield from ()
         return replace(prepared, notes=("carried out",)) if prepared.plan.steps else prepared
 

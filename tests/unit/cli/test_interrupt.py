@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.cli.progress_bars import TransferBars
+from nornir_etcd.engine.display.bars import TransferBars
 from tests.mentions import Mentions
 from tests.unit.cli.terminal import Terminal
 from tests.unit.program import PROGRAM, run, start

@@ -18,8 +18,9 @@ from nornir.core.state import GlobalState
 from nornir.core.task import Result, Task
 from nornir.plugins.runners import ThreadedRunner
 
-from nornir_etcd.cli.progress import LABELS, ProgressProcessor, ResultProcessor
-from nornir_etcd.cli.transfer_meter import TransferMeter
+from nornir_etcd.cli.progress import ProgressProcessor, ResultProcessor
+from nornir_etcd.engine.display.processor import LABELS
+from nornir_etcd.engine.display.transfer_meter import TransferMeter
 from nornir_etcd.observe import containers, disks, examination, hashes, host, member, snapshots
 from nornir_etcd.observe.activity import cluster as activity
 from nornir_etcd.plan.actions import Action
@@ -302,7 +303,7 @@ def test_a_processor_tolerates_a_failing_task_and_an_end_without_a_start(
 SENT = """
 import sys, time
 from rich.live import Live
-from nornir_etcd.cli.progress_bars import TransferBars
+from nornir_etcd.engine.display.bars import TransferBars
 
 refresh, drawn = Live.refresh, []
 Live.refresh = lambda live: (refresh(live), drawn.append(live))

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from nornir_etcd.cli.script_names import Script
 from nornir_etcd.cli.script_options import ignored_option_problem
+from nornir_etcd.runbooks.custom.files.names import Script
 from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, RUNBOOKS, run
 

@@ -12,7 +12,7 @@ from nornir import InitNornir
 from nornir.core.exceptions import NornirExecutionError
 
 from nornir_etcd import Run, load_workspace, runbook
-from nornir_etcd.engine.files import scope
+from nornir_etcd.engine import scope
 from nornir_etcd.engine.files.template import render_template
 from nornir_etcd.tasks import put_file, shell
 from tests.mentions import Mentions

@@ -23,14 +23,14 @@ from tests.unit.engine.hosts import nornir
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
-    from nornir_etcd.apply.turns import Turn
+    from nornir_etcd.apply.stops import Stop
     from nornir_etcd.report.model import ClusterReport
 
 
 def run(monkeypatch: pytest.MonkeyPatch, world: World, effect: Callable[[], object]) -> ClusterReport:
     """Run `move-leader`, which has no checks of its own. Its steps only have this effect."""
 
-    def apply(_context: object, planned: Plan, _observation: object, **_: bool) -> Generator[Turn, None, Applied]:
+    def apply(_context: object, planned: Plan, _observation: object, **_: bool) -> Generator[Stop, None, Applied]:
         yield from ()
         effect()
         return Applied([step_report(step, status=StepStatus.DONE) for step in planned.steps])

@@ -170,7 +170,7 @@ def test_the_error_of_a_task_has_its_name_and_last_line(
     assert (start, end) == (Mentions("h0", '"make room"', lines=1), ending)
 
 
-def test_after_a_failed_task_nothing_runs_whatever_the_runbook_catches(nr: Nornir) -> None:
+def test_except_exception_does_not_keep_a_failed_runbook_going(nr: Nornir) -> None:
     calls = []
 
     @runbook
@@ -179,8 +179,7 @@ def test_after_a_failed_task_nothing_runs_whatever_the_runbook_catches(nr: Norni
             run.read(task=lambda task: Result(task.host, failed=True))
         except Exception:  # noqa: BLE001 - as users write it
             calls.append("except")
-        finally:
-            run.read(task=lambda _: calls.append("finally"))
+        run.read(task=lambda _: calls.append("later"))
 
     report = stubborn(nr)
     assert (calls, report.clusters[0].outcome) == ([], Outcome.FAILED)
@@ -216,7 +215,7 @@ def test_a_host_that_cannot_be_read_refuses_all_turns_and_changes(nr: Nornir) ->
         (lambda run: run.command(print), Mentions("command", "found print")),
         (lambda run: run.verify(chek="cert"), Mentions("chek", "help(nornir_etcd.verify)")),
         (lambda run: run.backup(dry_run=True), Mentions("dry_run", "whole runbook")),
-        (lambda run: run.plan(nornir_etcd.maintain), Mentions("run.command(maintain)")),
+        (lambda run: run.plan(nornir_etcd.diagnose), Mentions("run.command(diagnose)")),
     ],
 )
 def test_a_mistake_in_the_runbook_is_one_line_with_its_place(nr: Nornir, steps: Any, expected: Mentions) -> None:

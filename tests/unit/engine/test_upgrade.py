@@ -16,7 +16,7 @@ from nornir.core.task import Result, Task
 from nornir_etcd.apply import gate, steps, waves
 from nornir_etcd.apply.locks.cluster import ClusterLocks
 from nornir_etcd.apply.steps import ApplyContext
-from nornir_etcd.apply.turns import run_to_end
+from nornir_etcd.apply.stops import run_to_end
 from nornir_etcd.checks.selection import Selection
 from nornir_etcd.engine import changes, one_cluster, outcome, reading, situation
 from nornir_etcd.engine.context import RunContext, never_interrupted

@@ -19,7 +19,7 @@ import yaml
 from nornir_etcd.apply import gate, waves
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import ApplyContext, step_report
-from nornir_etcd.apply.turns import run_to_end
+from nornir_etcd.apply.stops import run_to_end
 from nornir_etcd.checks import preflight
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.deployment.runtimes.container import Container
@@ -36,6 +36,7 @@ from nornir_etcd.report.model import StepStatus
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import NOW, SILENT, STARTING, TEMPLATE, World, bring_up, full_store
 from tests.unit.commands import CERTS, DEPLOY, MEMBERS, UPGRADE, command_of, desired_by, plan_of
+from tests.unit.in_one_part import in_one_part
 from tests.unit.rendered import render
 
 if TYPE_CHECKING:
@@ -299,6 +300,7 @@ class Truth(World):
             patch.object(gate, "observe_for_gate", lambda *_, **__: self.observe()),
             patch.object(waves, "with_stored_version", lambda _nr, _cluster, seen: seen),
             patch.object(waves, "run_host_steps", on_hosts),
+            patch.object(waves, "run_in_parts", in_one_part(on_hosts)),
             patch.object(gate, "run_host_steps", on_hosts),
             patch.object(waves, "run_controller_step", on_controller),
         ):

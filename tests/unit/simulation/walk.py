@@ -18,8 +18,8 @@ from unittest.mock import patch
 from nornir_etcd.apply import gate, waves
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import ApplyContext, step_report
+from nornir_etcd.apply.stops import run_to_end
 from nornir_etcd.apply.trial_start import first
-from nornir_etcd.apply.turns import run_to_end
 from nornir_etcd.checks import KINDS, unfinished
 from nornir_etcd.checks.causes import with_causes
 from nornir_etcd.checks.certificates import authorities
@@ -47,6 +47,7 @@ from nornir_etcd.settings import HostVariables
 from tests.unit.builders import NOW, Node, World, full_store, template_of
 from tests.unit.commands import command_of, desired_by, plan_of
 from tests.unit.deployment.files.pod_samples import KUBEADM
+from tests.unit.in_one_part import in_one_part
 from tests.unit.plan.restores import BACKUP, MANIFEST
 from tests.unit.rendered import render
 from tests.unit.simulation.actions import Failed, Work
@@ -265,6 +266,7 @@ class Walk:
             patch.object(first, "try_starts", lambda *_: {}),
             patch.object(gate, "run_host_steps", self._on_hosts),
             patch.object(waves, "run_host_steps", self._on_hosts),
+            patch.object(waves, "run_in_parts", in_one_part(self._on_hosts)),
             patch.object(waves, "run_controller_step", self._on_controller),
         ):
             yield

@@ -14,8 +14,8 @@ import pytest
 from nornir_etcd.ssh.obstacles import write_failure_remedy
 from nornir_etcd.ssh.push import RewriteFile, RunScript, build_script
 from nornir_etcd.ssh.run import _build_stdin
+from nornir_etcd.testing import cannot_run
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
-from tests.needs import cannot_run
 from tests.unit.folders import everything
 from tests.unit.ssh.tokens import LATER, TOKEN
 

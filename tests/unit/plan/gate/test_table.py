@@ -10,7 +10,7 @@ import pytest
 
 from nornir_etcd.apply import gate, waves
 from nornir_etcd.apply.steps import ApplyContext, step_report
-from nornir_etcd.apply.turns import run_to_end
+from nornir_etcd.apply.stops import run_to_end
 from nornir_etcd.engine.context import never_interrupted
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.actions import Action
@@ -25,6 +25,7 @@ from nornir_etcd.report.model import StepStatus
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW
 from tests.unit.commands import DEPLOY, desired_by
+from tests.unit.in_one_part import in_one_part
 from tests.unit.plan.gate.situations import FOLLOWER, LEADER, OTHER, SITUATIONS, cluster, observed, with_probe
 
 if TYPE_CHECKING:
@@ -77,6 +78,7 @@ def refusal(step: Step, world: World, seen: ClusterObservation) -> str:
     with (
         patch.object(gate, "observe_for_gate", lambda *_, **__: seen),
         patch.object(waves, "run_host_steps", on_hosts),
+        patch.object(waves, "run_in_parts", in_one_part(on_hosts)),
         patch.object(gate, "run_host_steps", on_hosts),
         patch.object(gate, "await_other_apiservers", lambda *_: (seen, [])),
         patch.object(gate, "step_refusal", lambda *_: ""),  # maintenance can wait, so it asks for more than the gate

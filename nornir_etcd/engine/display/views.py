@@ -1,4 +1,4 @@
-"""Draws the progress of a run on a terminal or in a notebook. `progress.ProgressProcessor` decides what is shown."""
+"""Draws the progress of a run on a terminal or in a notebook. `processor.ProgressProcessor` decides what is shown."""
 
 import threading
 from collections.abc import Iterable, Sequence
@@ -13,7 +13,7 @@ from rich.progress import (
 )
 from rich.text import Text
 
-from nornir_etcd.cli.progress_bars import ProgressLines
+from nornir_etcd.engine.display.bars import ProgressLines
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.fleet import FleetTotals
 from nornir_etcd.report.layout import STYLES

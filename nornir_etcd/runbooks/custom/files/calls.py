@@ -9,8 +9,8 @@ import sys
 from collections.abc import Iterable, Iterator
 from typing import Literal, NamedTuple
 
-from nornir_etcd.cli.script_names import MAIN, UNKNOWN, Function, Script, SourceFile
 from nornir_etcd.runbooks import catalogue
+from nornir_etcd.runbooks.custom.files.names import MAIN, UNKNOWN, Function, Script, SourceFile
 
 Kind = Literal["script", "parser", "argv", "command"]
 
@@ -50,6 +50,11 @@ def calls_of(script: Script) -> list[ScriptCall]:
     while walk.mentioned and all(call.kind == "command" for call in calls):
         calls += walk.enter(*walk.mentioned.pop(0))
     return calls
+
+
+def calls_on_import(script: Script) -> list[ScriptCall]:
+    """Return the places at which importing a script would parse the command line or work on clusters."""
+    return [call for call in _Walk(script).visit(script.main, script.main.tree) if call.kind != "argv"]
 
 
 def own_name(origin: str) -> str:

@@ -1,10 +1,13 @@
-"""What the templates of all hosts share during one task, so that the inventory is not read again for each host."""
+"""What all hosts share during one task, so that work for the whole inventory or cluster is not done for each host."""
 
 import threading
-from collections.abc import Iterator, Mapping
+from collections import Counter
+from collections.abc import Callable, Hashable, Iterator, Mapping
+from concurrent.futures import Future
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import cached_property
+from typing import Any, TypeVar
 from weakref import WeakKeyDictionary
 
 from nornir.core import Nornir
@@ -15,9 +18,11 @@ from nornir_etcd.engine.inventory import clusters_in, whole_inventory
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster
 
+_Result = TypeVar("_Result")
+
 
 class RunScope:
-    """What the templates of all hosts share while one task runs. What needs the whole inventory is computed once.
+    """What all hosts share while one task runs. What needs the whole inventory is computed once.
 
     Args:
         inventory: all hosts, including those that a filter has removed.
@@ -28,6 +33,24 @@ class RunScope:
         self.inventory = inventory
         self.overrides = overrides
         self._lock = threading.Lock()
+        self._calls: Counter[tuple[Hashable, str]] = Counter()
+        self._results: dict[Hashable, Future[Any]] = {}
+
+    def once(self, key: Hashable, host: str, work: Callable[[], _Result]) -> _Result:
+        """Call `work` for the first host that asks with this key, and give its result to the other hosts too.
+
+        A user's task may run the same subtask twice, so a host's second call gets a second result.
+        """
+        own: Future[_Result] = Future()
+        with self._lock:
+            self._calls[key, host] += 1
+            shared: Future[_Result] = self._results.setdefault((key, self._calls[key, host]), own)
+        if shared is own:
+            try:
+                own.set_result(work())
+            except BaseException as error:  # noqa: BLE001 - every host raises it below
+                own.set_exception(error)
+        return shared.result()
 
     def cluster_of(self, name: str) -> Cluster:
         """Return a host's cluster.
@@ -118,12 +141,17 @@ _SCOPE: ContextVar[RunbookScope | None] = ContextVar("scope", default=None)
 
 @contextmanager
 def in_runbook(scope: RunbookScope) -> Iterator[None]:
-    """Let this thread's templates see a runbook's scope. An argument would not reach the subtasks of a user's task."""
+    """Let this thread's tasks see a runbook's scope. An argument would not reach the subtasks of a user's task."""
     token = _SCOPE.set(scope)
     try:
         yield
     finally:
         _SCOPE.reset(token)
+
+
+def scope_of(nr: Nornir) -> RunScope:
+    """Return the scope of the task that this thread runs: its runbook's, or that of its `nr.run`."""
+    return _SCOPE.get() or PLAIN_RUNS.scope_of(nr)
 
 
 def runbook_scope() -> RunbookScope | None:

@@ -124,21 +124,32 @@ class SourceFile:
 class Script:
     """A script, and the modules beside it, which are read when they are needed. Nothing is imported.
 
+    With a `name`, the script is read as it would be imported, and not as it would be run.
+
     Attributes:
         main: the script's own file.
         files: the files that have been looked for, by the name of their module. A missing one is None.
     """
 
-    def __init__(self, tree: ast.Module, path: Path) -> None:
+    def __init__(self, tree: ast.Module, path: Path, name: str = MAIN) -> None:
         self._folder = path.resolve().parent
-        self.main = SourceFile(self, MAIN, tree, path)
-        self.files: dict[str, SourceFile | None] = {MAIN: self.main}
+        self.main = SourceFile(self, name, tree, path)
+        self.files: dict[str, SourceFile | None] = {name: self.main}
 
     def file(self, module: str) -> SourceFile | None:
         """Return the file of a module; None if it is not beside the script, or cannot be read."""
         if module not in self.files:
             self.files[module] = self._read(module)
         return self.files[module]
+
+    def helpers(self) -> list[SourceFile]:
+        """Return the modules beside the script that it imports anywhere, directly or through each other."""
+        found = [self.main]
+        for file in found:
+            imports = (node for node in ast.walk(file.tree) if isinstance(node, ast.Import | ast.ImportFrom))
+            imported = dict.fromkeys(other for node in imports for other in file.imported_files(node))
+            found += [other for other in imported if other not in found]
+        return found[1:]
 
     def definition(self, origin: str) -> tuple[SourceFile, Function | ast.ClassDef] | None:
         """Return the function or class of this full name with its file; None if the script does not define it."""
@@ -148,7 +159,9 @@ class Script:
 
     def _read(self, module: str) -> SourceFile | None:
         parts = module.split(".")
-        if parts[0] in sys.modules or not all(part.isidentifier() for part in parts):
+        loaded = sys.modules.get(parts[0])
+        is_foreign = loaded and not Path(getattr(loaded, "__file__", None) or "/").is_relative_to(self._folder)
+        if is_foreign or not all(part.isidentifier() for part in parts):
             return None
         stem = self._folder.joinpath(*parts)
         for path in (stem / "__init__.py", stem.with_suffix(".py")):

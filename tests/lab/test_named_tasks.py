@@ -1,0 +1,328 @@
+"""The workspace's runbooks as commands: with a user's tasks between the named ones, and with clean-up."""
+
+import re
+import signal
+import subprocess
+import sys
+from itertools import groupby
+from textwrap import indent
+
+import pytest
+
+from nornir_etcd.workspace import create_workspace
+from tests.faults.faults import NODES
+from tests.lab import in_place, maintenance
+from tests.lab.databases import fragment
+from tests.lab.examples import EXAMPLES
+from tests.lab.releases import FORMER, LATER, NEEDS_UPGRADE
+from tests.lab.runs import WAIVED
+from tests.lab.upgrades import hand_leadership, writer
+from tests.lab.workspace import MANIFEST, ONE_LEADER, Workspace
+from tests.mentions import Mentions
+from tests.unit.program import ROOT, RUNBOOKS
+
+pytestmark = pytest.mark.lab
+
+SETTINGS = ONE_LEADER | WAIVED | {"etcd_ca": "intermediate"}
+RESTART = ("--set", "etcd_snapshot_count=20000")
+TURN = "        member.apply(move_leader)\n        member.apply(replace_manifest)\n"
+
+
+def shipped(name):
+    text = (RUNBOOKS / f"{name}.py").read_text(encoding="utf-8")
+    return text.replace("\n\n@runbook", "from nornir_etcd.tasks import shell\n\n\n@runbook")
+
+
+def save(workspace, name, text):
+    (workspace.directory / "runbooks").mkdir(exist_ok=True)
+    (workspace.directory / "runbooks" / f"{name}.py").write_text(text, encoding="utf-8")
+
+
+def with_marks(name, method="on_all_hosts"):
+    """Return a shipped runbook with a task named `after-X` after each named task X."""
+    text = re.sub(
+        r"( +)plan.apply\((\w+)\)\n", rf"\g<0>\1run.{method}(shell, name='after-\2', command='true')\n", shipped(name)
+    )
+    return re.sub(r"( +)member.apply\((\w+)\)\n", r"\g<0>\1member.read(shell, name='after-\2', command='true')\n", text)
+
+
+def labels(run):
+    return [label for label, _ in groupby(step["task_name"] or step["action"] for step in run.cluster["plan"])]
+
+
+def states(run):
+    return [f"{step['id']} {step['status']}" for step in run.cluster["plan"]]
+
+
+@pytest.fixture
+def workspace(fresh_lab, tmp_path):
+    made = Workspace(fresh_lab, tmp_path)
+    made.inventory(data=SETTINGS)
+    return made
+
+
+@NEEDS_UPGRADE
+def test_each_name_runs_its_steps_and_own_tasks_run_between_any_two(workspace):
+    workspace.inventory(data=SETTINGS | {"etcd_version": FORMER})
+    for name in ("deploy", "certs", "upgrade"):
+        save(workspace, name, with_marks(name))
+    save(workspace, "verify", with_marks("verify", "read"))
+    planned = workspace.deploy("--dry-run")
+    assert not (workspace.directory / "certs").exists()
+    first = workspace.deploy()
+    assert labels(first) == [
+        *("make-ca", "make-etcd-ca", "after-create_ca", "issue-client", "after-issue_client"),
+        *("issue-certificate", "after-issue_certificate", "issue-apiserver", "after-issue_apiserver"),
+        *("pull-image", "after-pull_image", "prepare-member", "after-place_files"),
+        *("place-apiserver-files", "after-place_apiserver_files"),
+        *("after-write_manifest", "start-member", "after-await_member", "after-check_cluster"),
+    ]
+    assert sorted(labels(planned)) == sorted(labels(first))
+    assert (first.report["runbook"], first.cluster["runbook_files"]) == ("deploy", ["runbooks/deploy.py"])
+    assert "runbooks/deploy.py" in first.out
+
+    renewed = workspace.run("certs", "renew", "--force")
+    assert (renewed.code, renewed.report["runbook"]) == (0, "certs renew"), renewed.out + renewed.err
+    assert labels(renewed)[:3] == ["after-create_ca", "issue-client", "after-issue_client"]
+    assert len(renewed.steps("place-files")) == 3
+
+    hand_leadership(workspace, "node-3")
+    workspace.inventory(data=SETTINGS | {"etcd_version": LATER})
+    with writer(workspace) as writes:
+        upgraded = workspace.run("upgrade")
+        writes.wait()
+        verdict = writes.stop()
+    assert (upgraded.code, verdict.ok) == (0, True), upgraded.out + upgraded.err
+    assert labels(upgraded) == [
+        *("pull-image", "after-pull_image", "save-backup", "after-save_backup"),
+        *("rehearse-upgrade", "after-rehearse_upgrade", "after-move_leader", "upgrade-member", "after-upgrade_member"),
+        *("after-move_leader", "rehearse-again", "upgrade-member", "after-upgrade_member"),
+        *("rehearse-again", "move-leader", "after-move_leader", "upgrade-member", "after-upgrade_member"),
+        "after-check_cluster",
+    ]
+
+    def checked(run):
+        return {(finding["code"], finding["subject"]) for finding in run.cluster["findings"] if not finding["measure"]}
+
+    own = workspace.verify("--skip", "member.round_trip")
+    built_in = workspace.verify("--skip", "member.round_trip", "--builtin")
+    assert (len(labels(own)), labels(built_in), built_in.cluster["runbook_files"]) == (8, [], [])
+    assert checked(own) == checked(built_in)
+
+
+def test_a_task_between_the_manifest_and_the_wait_can_start_the_kubelet(workspace):
+    for node in NODES:
+        workspace.lab.run(node, "pkill -STOP -x kubelet")
+    start = f"    run.on_all_hosts(shell, command='test -e {MANIFEST} && pkill -CONT -x kubelet')\n"
+    save(
+        workspace,
+        "deploy",
+        shipped("deploy").replace("    plan.apply(await_member)", f"{start}    plan.apply(await_member)"),
+    )
+    assert [member["healthy"] for member in workspace.deploy().cluster["members"]] == [True] * 3
+
+
+def test_a_task_that_fails_before_the_wait_rolls_no_member_back(workspace):
+    fail = "    run.on_all_hosts(shell, command='false')\n"
+    save(
+        workspace,
+        "deploy",
+        shipped("deploy").replace("    plan.apply(await_member)", f"{fail}    plan.apply(await_member)"),
+    )
+    run = workspace.deploy(code=3)
+    assert states(run)[-3:] == [f"{node}/start-member done" for node in NODES]
+    assert [member["healthy"] for member in run.cluster["members"]] == [True] * 3
+
+
+def test_a_wrong_order_changes_nothing_and_steps_without_a_name_still_run(workspace):
+    text = shipped("deploy")
+    save(workspace, "deploy", text.replace("    plan.apply(check_cluster)", "    plan.apply(pull_image)"))
+    refused = workspace.deploy(code=3)
+    assert refused.cluster["refusals"] == [Mentions("deploy.py line ", "pull_image", "before", lines=1)]
+    assert (refused.cluster["plan"], (workspace.directory / "certs").exists()) == ([], False)
+
+    body = text[text.index("    # Sign") : text.index("\n\nif __name__")]
+    save(workspace, "deploy", text.replace(body, "    plan.apply(pull_image)\n"))
+    assert workspace.deploy().findings("cluster.quorum", "ok")
+    assert len(workspace.deploy(*RESTART).steps("replace-manifest")) == 3
+
+
+def with_balancer(workspace, work):
+    """Put the manual's loop into deploy.py, with further work before the restart."""
+    page = (ROOT / "docs/python/runbooks.md").read_text(encoding="utf-8")
+    (loop,) = re.findall(r"```python\n(for member in plan.*?)```", page, re.DOTALL)
+    loop = loop.replace("    try:\n", f"    try:\n        {work}\n")
+    text = shipped("deploy").replace(f"    for member in plan.one_at_a_time():\n{TURN}", indent(loop, "    "))
+    save(workspace, "deploy", text)
+
+
+def out_of_service(lab):
+    return [node for node in NODES if not lab.run(node, "ls /run/etcd-maintenance", check=False).returncode]
+
+
+@pytest.fixture
+def running(workspace):
+    workspace.deployed()
+    hand_leadership(workspace, "node-3")
+    for node in NODES:
+        workspace.lab.run(node, "rm -f /run/etcd-maintenance /run/begun /run/continue")
+    return workspace
+
+
+@pytest.mark.parametrize("work", ["member.run(task=shell, command='false')", "raise KeyError"])
+def test_clean_up_runs_after_a_failure(running, work):
+    with_balancer(running, work)
+    before = running.containers()
+    run = running.deploy(*RESTART, code=3)
+    assert [step["status"] for step in run.steps("task") if step["reason"].startswith("rm")] == ["done"]
+    assert (out_of_service(running.lab), running.containers()) == ([], before)
+
+
+def test_clean_up_runs_after_a_rollback(running):
+    with_balancer(running, "pass")
+    run = running.deploy("--set", "etcd_extra_flags={auth-token: nonsense}", "--set", "etcd_health_timeout=10", code=3)
+    assert [step["status"] for step in run.steps("replace-manifest")] == ["failed", "skipped", "skipped"]
+    assert (len(run.steps("task")), out_of_service(running.lab)) == (2, [])
+
+
+WAIT = "member.run(task=shell, command='touch /run/begun; until test -e /run/continue; do sleep 0.1; done')"
+
+
+def start_and_wait(workspace):
+    process = workspace.start("deploy", *RESTART, "--output", "report.json")
+    workspace.lab.run("node-1", "until test -e /run/begun; do sleep 0.1; done", timeout=90)
+    return process
+
+
+def test_clean_up_runs_after_a_refusal_and_a_reboot_in_it_is_refused(running):
+    with_balancer(running, WAIT)
+    path = running.directory / "runbooks/deploy.py"
+    path.write_text(re.sub(r".*rm -f .*\n", r"\g<0>            member.reboot()\n", path.read_text()))
+    before = running.containers()["node-1"]
+    process = start_and_wait(running)
+    running.lab.kill("node-2")
+    running.lab.run("node-1", "touch /run/continue")
+    run = running.finish(process)
+    assert (run.code, run.steps("reboot")) == (3, []), run.out + run.err
+    assert Mentions("node-1: member.reboot", "refused") in run.cluster["notes"]
+    assert running.lab.run("node-1", "ls /run/etcd-maintenance", check=False).returncode
+    assert running.lab.run("node-1", "crictl ps -q --name '^etcd$' --state Running").stdout.strip() == before
+
+
+@pytest.mark.parametrize("is_last", [False, True])
+def test_clean_up_runs_after_ctrl_c_even_if_no_exception_is_under_way(running, is_last):
+    with_balancer(running, WAIT)
+    if is_last:
+        path = running.directory / "runbooks/deploy.py"
+        path.write_text(path.read_text().replace(indent(TURN, "    "), ""))
+    before = running.containers()
+    process = start_and_wait(running)
+    process.send_signal(signal.SIGINT)
+    subprocess.run(
+        ["/bin/sh", "-c", "until test -s err; do sleep 0.1; done"], cwd=running.directory, timeout=30, check=True
+    )
+    running.lab.run("node-1", "touch /run/continue")
+    run = running.finish(process)
+    assert run.code == 130, run.out + run.err
+    assert run.steps("task")[-1]["reason"] == "rm -f /run/etcd-maintenance"
+    assert (out_of_service(running.lab), running.containers()) == ([], before)
+
+
+def test_a_context_manager_around_the_plan_cleans_up_on_the_hosts_that_are_left(running):
+    manager = """
+from contextlib import contextmanager
+
+@contextmanager
+def silenced(run):
+    run.on_all_hosts(shell, command="touch /run/etcd-maintenance")
+    try:
+        yield
+    finally:
+        run.on_all_hosts(shell, command="rm /run/etcd-maintenance")
+
+@runbook(options_of=nornir_etcd.deploy)
+def deploy(run):
+    with silenced(run):
+        for member in run.plan(nornir_etcd.deploy).one_at_a_time():
+            WAIT
+"""
+    save(running, "deploy", shipped("deploy").partition("@runbook")[0] + manager.replace("WAIT", WAIT))
+    process = start_and_wait(running)
+    running.lab.kill("node-2")
+    running.lab.run("node-1", "touch /run/continue")
+    run = running.finish(process)
+    cleaned = {step["host"]: step["status"] for step in run.steps("task") if step["reason"].startswith("rm")}
+    assert (run.code, cleaned) == (3, {"node-1": "done", "node-2": "failed", "node-3": "done"}), run.out
+
+
+def test_nightly_runs_the_files_also_on_a_worker_and_saves_its_backup_if_one_is_broken(fresh_lab, tmp_path):
+    workspace = maintenance.deployed(fresh_lab, tmp_path, **maintenance.NIGHTLY_QUOTA)
+    fragment(fresh_lab)
+    pause = "        member.run(shell, name='before-pause', command='true')\n        member.apply()"
+    save(workspace, "maintain", shipped("maintain").replace("        member.apply()", pause))
+    save(workspace, "certs", with_marks("certs", "read"))
+    run = workspace.run("nightly", "--without", "prove", "--processes", "1", *maintenance.DUE)
+    assert (run.code, run.cluster["runbook_files"]) == (0, ["runbooks/maintain.py", "runbooks/certs.py"]), run.out
+    assert labels(run)[:3] == ["save-backup", "before-pause", "defragment"]
+    assert labels(run)[labels(run).index("place-files") + 1] == "after-place_files"
+
+    save(workspace, "certs", f"{shipped('certs')}\nraise SystemExit(0)\n")
+    broken = workspace.run("nightly", "--without", "prove")
+    assert (broken.code, labels(broken)) == (3, ["save-backup"]), broken.out
+    assert broken.cluster["error"] == Mentions("certs.py: line ", "--builtin", lines=1)
+    built_in = workspace.run("nightly", "--without", "prove", "--builtin")
+    assert (built_in.code, built_in.cluster["runbook_files"]) == (0, []), built_in.out
+
+
+def test_the_files_work_on_a_cluster_of_another_tool(systemd_lab, tmp_path):
+    workspace = in_place.adopted(systemd_lab, "kubeadm", tmp_path)
+    for name in ("certs", "deploy"):
+        save(workspace, name, with_marks(name, "read"))
+    renewed = workspace.run("certs", "renew", "--force")
+    assert renewed.code == 0, renewed.out + renewed.err
+    assert labels(renewed)[labels(renewed).index("place-files") + 1] == "after-place_files"
+    assert len(workspace.deploy(*RESTART).steps("replace-manifest")) == 3
+
+
+def test_a_host_joins_at_the_end_of_the_loop(workspace):
+    workspace.inventory(data=SETTINGS, hosts={"node-2": None, "node-3": None})
+    save(workspace, "deploy", with_marks("deploy", "read"))
+    workspace.deploy()
+    workspace.inventory(data=SETTINGS)
+    run = workspace.deploy()
+    assert [member["healthy"] for member in run.cluster["members"]] == [True] * 3
+    assert labels(run).index("after-await_member") < labels(run).index("add-learner")
+
+
+def test_the_manuals_script_deploys_with_plain_nornir_and_never_creates_a_second_ca(workspace):
+    def script():
+        return workspace.finish(workspace.launch(sys.executable, "-c", EXAMPLES["Deploy with plain Nornir"]))
+
+    first = script()
+    assert (first.code, first.err) == (0, ""), first.out
+    assert first.out.splitlines()[0] == Mentions("CHANGED", "3 of 3 members healthy")
+    before = workspace.containers()
+    assert script().code == 0
+    assert {step["action"] for step in workspace.deploy().cluster["plan"]} <= {
+        "issue-apiserver",
+        "place-apiserver-files",
+    }
+    assert workspace.containers() == before
+
+    (workspace.directory / "certs").rename(workspace.directory / "lost")
+    lost = script()
+    assert (lost.code, "the host has a CA" in lost.out) == (1, True), lost.out + lost.err
+    assert list((workspace.directory / "certs").rglob("*.pem")) == []
+
+
+def test_the_manuals_test_of_a_runbook_passes_in_a_new_workspace(tmp_path):
+    create_workspace(tmp_path)
+    page = (ROOT / "docs/python/testing.md").read_text(encoding="utf-8")
+    (test,) = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
+    assert len(test.splitlines()) <= 10
+    (tmp_path / "test_patch.py").write_text(test, encoding="utf-8")
+    pytest_program = sys.executable.rpartition("/")[0] + "/pytest"
+    done = subprocess.run(
+        [pytest_program, "-q"], cwd=tmp_path, capture_output=True, text=True, timeout=400, check=False
+    )  # noqa: S603 - pytest itself
+    assert (done.returncode, "1 passed" in done.stdout) == (0, True), done.stdout
