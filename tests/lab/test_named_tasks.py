@@ -5,6 +5,7 @@ import signal
 import subprocess
 import sys
 from itertools import groupby
+from pathlib import Path
 from textwrap import indent
 
 import pytest
@@ -19,7 +20,8 @@ from tests.lab.runs import WAIVED
 from tests.lab.upgrades import hand_leadership, writer
 from tests.lab.workspace import MANIFEST, ONE_LEADER, Workspace
 from tests.mentions import Mentions
-from tests.unit.program import ROOT, RUNBOOKS
+from tests.unit.program import PROGRAM, ROOT, RUNBOOKS
+from tests.unit.program import run as run_program
 
 pytestmark = pytest.mark.lab
 
@@ -180,7 +182,9 @@ def test_clean_up_runs_after_a_failure(running, work):
 
 def test_clean_up_runs_after_a_rollback(running):
     with_balancer(running, "pass")
-    run = running.deploy("--set", "etcd_extra_flags={auth-token: nonsense}", "--set", "etcd_health_timeout=10", code=3)
+    run = running.deploy(
+        "--set", 'etcd_extra_args={"auth-token": "nonsense"}', "--set", "etcd_health_timeout=10", code=3
+    )
     assert [step["status"] for step in run.steps("replace-manifest")] == ["failed", "skipped", "skipped"]
     assert (len(run.steps("task")), out_of_service(running.lab)) == (2, [])
 
@@ -261,7 +265,11 @@ def test_nightly_runs_the_files_also_on_a_worker_and_saves_its_backup_if_one_is_
     pause = "        member.run(shell, name='before-pause', command='true')\n        member.apply()"
     save(workspace, "maintain", shipped("maintain").replace("        member.apply()", pause))
     save(workspace, "certs", with_marks("certs", "read"))
-    run = workspace.run("nightly", "--without", "prove", "--processes", "1", *maintenance.DUE)
+    run = workspace.finish(
+        workspace.launch(
+            PROGRAM, "nightly", "--without", "prove", "--processes", "1", "--output", "report.json", *maintenance.DUE
+        )
+    )
     assert (run.code, run.cluster["runbook_files"]) == (0, ["runbooks/maintain.py", "runbooks/certs.py"]), run.out
     assert labels(run)[:3] == ["save-backup", "before-pause", "defragment"]
     assert labels(run)[labels(run).index("place-files") + 1] == "after-place_files"
@@ -321,8 +329,5 @@ def test_the_manuals_test_of_a_runbook_passes_in_a_new_workspace(tmp_path):
     (test,) = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
     assert len(test.splitlines()) <= 10
     (tmp_path / "test_patch.py").write_text(test, encoding="utf-8")
-    pytest_program = sys.executable.rpartition("/")[0] + "/pytest"
-    done = subprocess.run(
-        [pytest_program, "-q"], cwd=tmp_path, capture_output=True, text=True, timeout=400, check=False
-    )  # noqa: S603 - pytest itself
-    assert (done.returncode, "1 passed" in done.stdout) == (0, True), done.stdout
+    done = run_program(str(Path(PROGRAM).with_name("pytest")), "-q", cwd=tmp_path)
+    assert (done.code, "1 passed" in done.out) == (0, True), done.out

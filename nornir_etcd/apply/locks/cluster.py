@@ -99,6 +99,19 @@ class ClusterLocks(NamedTuple):
             reasons.append(self.etcd.surely_lost())
         return "; ".join(filter(None, reasons))
 
+    def lost_for_clean_up(self) -> str:
+        """Like `lost`, for a user's clean-up: the lock of one host is enough, because another run would need it too.
+
+        A host that has failed has lost its lock. If that was the last one, it is taken again if possible.
+        """
+        if not all(lock.lost() for lock in self.hosts.values()):
+            return ""
+        for host in self.hosts:
+            with suppress(LocksRefused):
+                self.take_again(host)
+                return ""
+        return self.lost_for_repair()
+
     def announce_restart(self, state: ClusterState, hosts: Collection[str], extra_seconds: float = 0) -> None:
         """Tell verifications that the members on these hosts may be down for as long as a start may take, or longer."""
         members = [state.cluster.member(member.name) for member in state.on(hosts)]

@@ -54,7 +54,7 @@ def on_all_hosts(session: RunbookSession, call: TaskCall) -> AggregatedResult:
     """Run a task on all selected hosts at once, under the locks. The task must not disturb a member."""
     session.before_change("on_all_hosts", is_own_task=True)
     if session.is_in_plan or session.locks:  # The cluster has passed the guards, and is locked.
-        require_locks(session, session.cluster.name, session.locks.lost_for_repair() if session.locks else "")
+        require_locks(session, session.cluster.name, session.lost_lock_reason())
         results = run_task(session, call, session.selected)
     else:
         situation = _observe_and_guard(session)

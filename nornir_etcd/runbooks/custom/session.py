@@ -151,6 +151,12 @@ class RunbookSession:
         finally:
             self._failures_before_clean_up = outer
 
+    def lost_lock_reason(self) -> str:
+        """Return why the locks may no longer keep other runs out; empty while they do."""
+        if self.locks is None:
+            return ""
+        return self.locks.lost_for_clean_up() if self.is_cleaning_up else self.locks.lost()
+
     def _failures(self) -> int:
         steps = (*self.applied.steps, *(step for part in self.parts for step in part.plan))
         others = sum(len(part.refusals) + bool(part.error) for part in self.parts)

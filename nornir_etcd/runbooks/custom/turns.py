@@ -105,7 +105,7 @@ def uncordon_left_nodes(session: RunbookSession, pending: Collection[str] = ()) 
         if not session.run.dry_run:
             _await_serving(session, host, [])
         session.before_work()
-        require_locks(session, host, session.locks.lost() if session.locks else "")
+        require_locks(session, host, session.lost_lock_reason())
         TurnNode(session, host).release(is_back=True)
         session.end_if_failed()
 
@@ -318,9 +318,10 @@ class MemberTurn:
         run_host_steps(context, wave, colocated.state.observation, self.session.applied)
 
     def _lost_lock_reason(self) -> str:
+        if self.session.is_cleaning_up:
+            return self.session.lost_lock_reason()
         # An earlier task may have stopped a member that its quorum needs, and the next task may be the one to start it.
-        is_repair = self.is_disturbed or self.session.is_cleaning_up
-        lost = ClusterLocks.lost_for_repair if is_repair else ClusterLocks.lost
+        lost = ClusterLocks.lost_for_repair if self.is_disturbed else ClusterLocks.lost
         all_locks = [self.session.locks, *self.neighbours]
         return "; ".join(reason for locks in all_locks if locks and (reason := lost(locks)))
 
