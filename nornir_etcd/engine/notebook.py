@@ -117,7 +117,7 @@ def _asking(questions: Questions | None, prompt: str, function: Ask | None) -> A
 
 
 def _show_and_input(prompt: str, question: str) -> str:
-    """Print the question, and ask with a short prompt. JupyterLab has only one line for the prompt and the answer."""
+    """Print the question, and ask with a prompt that says what to type."""
     print(escape_controls(question), flush=True)  # noqa: T201 - the question
     try:
         return input(prompt)

@@ -180,13 +180,11 @@ def test_clean_up_runs_after_a_failure(running, work):
     assert (out_of_service(running.lab), running.containers()) == ([], before)
 
 
-def test_clean_up_runs_after_a_rollback(running):
-    with_balancer(running, "pass")
-    run = running.deploy(
-        "--set", 'etcd_extra_args={"auth-token": "nonsense"}', "--set", "etcd_health_timeout=10", code=3
-    )
+def test_clean_up_runs_after_a_restart_that_has_failed(running):
+    with_balancer(running, "member.run(task=shell, command='pkill -STOP -x kubelet')")
+    run = running.deploy(*RESTART, "--set", "etcd_start_timeout=5", "--set", "etcd_restart_pause_ms=0", code=3)
     assert [step["status"] for step in run.steps("replace-manifest")] == ["failed", "skipped", "skipped"]
-    assert (len(run.steps("task")), out_of_service(running.lab)) == (2, [])
+    assert (len(run.steps("task")), out_of_service(running.lab)) == (3, [])
 
 
 WAIT = "member.run(task=shell, command='touch /run/begun; until test -e /run/continue; do sleep 0.1; done')"
@@ -271,7 +269,7 @@ def test_nightly_runs_the_files_also_on_a_worker_and_saves_its_backup_if_one_is_
         )
     )
     assert (run.code, run.cluster["runbook_files"]) == (0, ["runbooks/maintain.py", "runbooks/certs.py"]), run.out
-    assert labels(run)[:3] == ["save-backup", "before-pause", "defragment"]
+    assert labels(run)[:4] == ["save-backup", "before-pause", "await-member", "defragment"]
     assert labels(run)[labels(run).index("place-files") + 1] == "after-place_files"
 
     save(workspace, "certs", f"{shipped('certs')}\nraise SystemExit(0)\n")

@@ -15,6 +15,7 @@ from nornir_etcd.etcd.log_entries import MAX_PROBE_GAP_SECONDS
 from tests.lab.browser import Browser
 from tests.lab.notebooks import execute_notebook, load_notebook, outputs
 from tests.lab.workspace import ETCDCTL, MANIFEST, ONE_LEADER, Workspace
+from tests.mentions import Mentions
 from tests.unit.tools import need
 
 if TYPE_CHECKING:
@@ -114,3 +115,27 @@ def test_in_an_incident_it_shows_the_causes_since_when_what_to_do_and_the_log(wo
     assert begun - timedelta(seconds=MAX_PROBE_GAP_SECONDS) <= times[0] <= datetime.now(timezone.utc)
     assert re.match(rf"log of node-\d, a peer of {dead}: ", log)
     assert port in log
+
+
+@pytest.mark.lab
+def test_a_restore_shows_its_progress_and_its_question_and_is_refused_if_nobody_can_answer(
+    workspace: Workspace,
+) -> None:
+    workspace.inventory()
+    workspace.deployed()
+    assert workspace.run("backup", "create").code == 0
+    prompts = []
+
+    def restore(arguments: str, answer: str | None) -> tuple[str, list[str]]:
+        source = f"from nornir_etcd import *\nnr = load_workspace({str(workspace.directory)!r})\n"
+        cell = nbformat.v4.new_code_cell(f"{source}print(restore(nr{arguments}).clusters[0].outcome)")
+        reply = None if answer is None else lambda prompt: prompts.append(prompt) or answer
+        drawn = execute_notebook(nbformat.v4.new_notebook(cells=[cell]), reply)
+        return outputs(cell), drawn
+
+    assert restore("", None)[0] == Mentions("refused")
+    assert restore(", confirm=input", "yes")[0] == Mentions("all data would be replaced", "refused")
+    shown, drawn = restore("", "example")
+    assert shown == Mentions("all data would be replaced", "changed")
+    assert any("steps" in picture for picture in drawn)
+    assert prompts == [Mentions("cluster's name", lines=1)] * 2

@@ -69,7 +69,7 @@ def _cluster_report(cluster: Cluster, results: Sequence[AggregatedResult], *, dr
 def _parts(cluster: Cluster, result: AggregatedResult, step_ids: set[str], *, dry_run: bool) -> Iterator[ClusterReport]:
     """Yield the steps of one `nr.run` on a cluster's hosts, and the reports of the tasks that cover the cluster."""
     by_host = {host.name: result[host.name] for host in cluster.hosts if host.name in result}
-    call = TaskCall(print, {}, result.name)
+    call = TaskCall(task=repr, arguments={}, name=result.name)  # Results only have the name of their task.
     steps = [
         with_results(planned_step(host, TASK, call.short_name, call.short_name, step_ids), call, multi, is_dry=dry_run)
         for host, multi in by_host.items()

@@ -78,22 +78,15 @@ class PlannedCommand:
         session.refuse_after_end("plan.apply")
         if task is not None:
             self._move_to(task, is_in_turn=False)
-        if task is None or task in self._position.order.checks:
-            if session.turn_of:
-                raise InventoryError("plan.apply cannot be used inside a loop of `one_at_a_time`; use member.apply")
-            self._finish_steps()
-        if task is not None and task in self._position.order.first:
+        if task in self._position.order.first:
             self._begin_steps(is_stepwise=True)
-            while (
-                not self._stop.turn and self._has_steps_left and (not self._stop.ahead or self._is_ahead(PRELIMINARY))
-            ):
-                self._advance()
+            self._run_while(lambda: self._has_steps_left and (not self._stop.ahead or self._is_ahead(PRELIMINARY)))
+        elif session.turn_of:
+            raise InventoryError("plan.apply cannot be used inside a loop of `one_at_a_time`; use member.apply")
         else:
-            self._advance_to_checks()
-        while not self._has_ended and not self._stop.turn and (task is None or self._is_ahead(WORK[task])):
-            self._advance()
-            session.end_if_failed(reading_continues=True)
-        session.end_if_failed(reading_continues=True)
+            self._finish_steps()
+            self._run_while(lambda: not self._is_ahead(SUBJECTS))
+        self._run_while(lambda: task is None or self._is_ahead(WORK[task]))
 
     def turns(self) -> Generator[MemberTurn, None, None]:
         """Carry out the remaining steps, and yield each member's turn before the steps that disturb that member.
@@ -202,9 +195,12 @@ class PlannedCommand:
             self._advance()
         return self._stop.turn
 
-    def _advance_to_checks(self) -> None:
-        while not self._has_ended and not self._is_ahead(SUBJECTS):
+    def _run_while(self, is_due: Callable[[], bool]) -> None:
+        """Run the command while a condition holds, but not into a member's turn. A failure ends the runbook."""
+        self._session.end_if_failed(reading_continues=True)
+        while not self._has_ended and not self._stop.turn and is_due():
             self._advance()
+            self._session.end_if_failed(reading_continues=True)
 
     def _end(self) -> None:
         """Skip the remaining steps, release the locks, run the checks, and add the report."""
