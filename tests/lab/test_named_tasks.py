@@ -273,11 +273,12 @@ def test_nightly_runs_the_files_also_on_a_worker_and_saves_its_backup_if_one_is_
     assert labels(run)[labels(run).index("place-files") + 1] == "after-place_files"
 
     save(workspace, "certs", f"{shipped('certs')}\nraise SystemExit(0)\n")
-    broken = workspace.run("nightly", "--without", "prove")
+    due_again = ("--without", "prove", "--set", "etcd_cert_days=1600", "--set", "etcd_renew_days=900")
+    broken = workspace.run("nightly", *due_again)
     assert (broken.code, labels(broken)) == (3, ["save-backup"]), broken.out
     assert broken.cluster["error"] == Mentions("certs.py: line ", "--builtin", lines=1)
-    built_in = workspace.run("nightly", "--without", "prove", "--builtin")
-    assert (built_in.code, built_in.cluster["runbook_files"]) == (0, []), built_in.out
+    built_in = workspace.run("nightly", *due_again, "--builtin")
+    assert (built_in.code, built_in.cluster["runbook_files"], len(built_in.steps("place-files"))) == (0, [], 3)
 
 
 def test_the_files_work_on_a_cluster_of_another_tool(systemd_lab, tmp_path):
