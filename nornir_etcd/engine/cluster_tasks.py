@@ -19,7 +19,6 @@ from nornir_etcd.engine.one_cluster import run_command
 from nornir_etcd.engine.options import RunOptions
 from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.scope import scope_of
-from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.model.unfinished import ROLLOUTS, SHORT_STOPS
@@ -135,14 +134,9 @@ def _carry_out(task: Task, cluster: Cluster, actions: tuple[Action, ...], *, dry
     )
     report = _run_once(task, cluster, command, actions, dry_run=dry_run)
     problem = "; ".join(filter(None, (report.error, *report.refusals, *(step.error for step in report.plan))))
-    return Result(
-        task.host,
-        result=problem or "\n".join(step.reason for step in report.plan),
-        changed=bool(report.plan) and not problem,
-        failed=bool(problem),
-        exception=StepFailed(problem) if problem else None,
-        cluster_report=report,
-    )
+    if problem:
+        return Result(task.host, result=problem, failed=True)
+    return Result(task.host, result="\n".join(step.reason for step in report.plan), changed=bool(report.plan))
 
 
 def _plan_only(actions: Collection[Action], desired: DesiredState, state: ClusterState, store: StoreContent) -> Plan:

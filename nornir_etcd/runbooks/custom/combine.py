@@ -47,7 +47,7 @@ def combine_results(
         tool=tool_and_version(),
         runbook=name,
         dry_run=dry_run,
-        started_at=min((step.started_at for report in reports for step in report.plan if step.started_at), default=now),
+        started_at=now,  # Nornir's results have no times.
         finished_at=now,
         warnings=list(warnings),
         clusters=reports,
@@ -67,7 +67,7 @@ def _cluster_report(cluster: Cluster, results: Sequence[AggregatedResult], *, dr
 
 
 def _parts(cluster: Cluster, result: AggregatedResult, step_ids: set[str], *, dry_run: bool) -> Iterator[ClusterReport]:
-    """Yield the steps of one `nr.run` on a cluster's hosts, and the reports of the tasks that cover the cluster."""
+    """Yield the steps of one `nr.run` on a cluster's hosts, and the reports of the tasks that have checked it."""
     by_host = {host.name: result[host.name] for host in cluster.hosts if host.name in result}
     call = TaskCall(task=repr, arguments={}, name=result.name)  # Results only have the name of their task.
     steps = [

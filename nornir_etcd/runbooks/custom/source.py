@@ -12,6 +12,7 @@ import linecache
 import sys
 from collections.abc import Iterator
 from functools import lru_cache
+from inspect import currentframe
 from itertools import takewhile
 from traceback import walk_stack
 from types import FrameType
@@ -38,7 +39,7 @@ class Named(NamedTuple):
 
 def users_frames() -> list[FrameType]:
     """Return the frames from the caller of this package up to the runbook's function."""
-    frames = (frame for frame, _ in walk_stack(sys._getframe()))  # noqa: SLF001 - the documented way
+    frames = (frame for frame, _ in walk_stack(currentframe()))
     inner = takewhile(lambda frame: frame.f_globals.get("__name__") != _CALLER_OF_RUNBOOKS, frames)
     return [frame for frame in inner if frame.f_globals.get("__package__") != __package__]
 

@@ -54,7 +54,8 @@ def test_findings_are_those_from_after_the_last_change(nr):
 def test_no_ca_is_created_while_a_host_cannot_be_read(nr, tmp_path):
     (cluster, _), _ = clusters_in(nr.inventory)
     report = combine_results(nr, nr.filter(name="h0").run(task=create_ca, cluster=cluster))
-    assert (report.clusters[0].outcome, list(tmp_path.rglob("*.pem"))) == ("refused", [])
+    assert (report.clusters[0].outcome, list(tmp_path.rglob("*.pem"))) == ("failed", [])
+    assert report.plan[0].error == Mentions("create_ca", "connection refused", lines=1)
 
 
 def test_a_host_outside_of_the_clusters_is_named(nr):

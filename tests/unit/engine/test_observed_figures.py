@@ -11,6 +11,7 @@ from nornir_etcd.engine import reading
 from nornir_etcd.model.in_place import FLAGS
 from nornir_etcd.plan.space import expected_quota
 from nornir_etcd.report.members import member_reports
+from nornir_etcd.runbooks.commands import other_tools
 from nornir_etcd.settings import Settings
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.unit.builders import NOW, World, deployed, make_cluster
@@ -72,6 +73,7 @@ def test_an_adopted_cluster_without_ssh_is_not_expected_to_run_the_default_relea
         node.version = release
         node.up = index < running
     monkeypatch.setattr(reading, "observe", lambda *_, **__: world.observe())
+    monkeypatch.setattr(other_tools, "observe_kubeadm_config", lambda *_: Unknown("no SSH session"))
     default = Settings.model_fields["etcd_version"].default
     assert default not in nornir_etcd.verify(whole(etcd_preset="kubeadm")).model_dump_json()
     for command in ("deploy", "upgrade", "certs_renew", *(() if world.has_quorum else ("recover",))):
