@@ -1,5 +1,7 @@
 """The actions for the start and restart of members."""
 
+from collections.abc import Callable
+
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.actions.work import StepWork, carries_out
@@ -26,9 +28,10 @@ def _pull_image(task: Task, work: StepWork) -> Result:
 
 
 def _write_definition(task: Task, work: StepWork, first_start: FirstStart | None = None) -> Result:
-    written = write_manifest(task, work.cluster, work.observation, first_start=first_start, planned=work.definition)
+    definition = {"first_start": first_start, "planned": work.definition}
+    written = task.run(task=write_manifest, cluster=work.cluster, observation=work.observation, **definition)[0]
     work.outcome.is_restarted = written.changed
-    return written
+    return Result(task.host, changed=written.changed, diff=written.diff)
 
 
 @carries_out(
@@ -38,20 +41,20 @@ def _write_definition(task: Task, work: StepWork, first_start: FirstStart | None
     undo="put the former manifest or unit back; after a first start, remove it: the data stays as it is",
     first=_write_definition,
 )
-def _await_start(task: Task, work: StepWork) -> Result:
+def _await_start(task: Task, work: StepWork, wait: Callable[..., Result] = await_member) -> Result:
     """Write the manifest if it differs, and wait until the member answers.
 
     The answer is a linearizable read. If the definition has changed, it must come from a newly started etcd.
     """
-    return await_member(task, work.cluster, work.observation, restarted=work.outcome.is_restarted)
+    task.run(task=wait, cluster=work.cluster, observation=work.observation, restarted=work.outcome.is_restarted)
+    return Result(task.host)
 
 
 def start_member(task: Task, work: StepWork, first_start: FirstStart | None = None) -> Result:
     """Carry out both parts of `start-member` within another step. A learner only has to answer and know the leader."""
-    written = task.run(task=_write_definition, name=write_manifest.__name__, work=work, first_start=first_start)[0]
-    wait = await_learner if first_start else await_member
-    task.run(task=wait, cluster=work.cluster, observation=work.observation, restarted=written.changed)
-    return Result(task.host, changed=written.changed, diff=written.diff)
+    written = _write_definition(task, work, first_start)
+    _await_start(task, work, await_learner if first_start else await_member)
+    return written
 
 
 @carries_out(
