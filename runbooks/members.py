@@ -10,10 +10,10 @@ from nornir_etcd.cli import script
 
 
 @runbook(options_of=nornir_etcd.members_apply)
-def members(run: Run) -> None:
+def members_apply(run: Run) -> None:
     """Add, remove, replace or repair members to match the inventory."""
     run.plan(nornir_etcd.members_apply).apply()
 
 
 if __name__ == "__main__":
-    script(members)
+    script(members_apply)

@@ -37,7 +37,7 @@ def workspace_runbooks(app: typer.Typer, words: Sequence[str]) -> dict[Runbook, 
     except InventoryError as error:
         # The text of the user's exception may quote a secret.
         write_usage_error(app, words, f"{file.path} cannot be run: see the command's output")
-        exit_with_error(words, USAGE, str(error))
+        exit_with_error(words, USAGE, str(error) if file.path in str(error) else f"{file.path}: {error}")
     return {command: runbook}
 
 
