@@ -133,7 +133,9 @@ def _carry_out(task: Task, cluster: Cluster, actions: tuple[Action, ...], *, dry
         locks=Locks(etcd=None, respects_hold=False),
     )
     report = _run_once(task, cluster, command, actions, dry_run=dry_run)
-    problem = "; ".join(filter(None, (report.error, *report.refusals, *(step.error for step in report.plan))))
+    refusals = zip(report.refusals, report.refused, strict=True)
+    own = [line.removeprefix(f"{refusal.host}: ") for line, refusal in refusals if refusal.host == task.host.name]
+    problem = "; ".join(filter(None, (report.error, *(own or report.refusals), *(step.error for step in report.plan))))
     if problem:
         return Result(task.host, result=problem, failed=True)
     return Result(task.host, result="\n".join(step.reason for step in report.plan), changed=bool(report.plan))

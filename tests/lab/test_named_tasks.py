@@ -11,7 +11,6 @@ from textwrap import indent
 import pytest
 
 import nornir_etcd
-from nornir_etcd import load_workspace
 from nornir_etcd.workspace import create_workspace
 from tests.faults.faults import NODES
 from tests.lab import in_place, maintenance
@@ -192,17 +191,19 @@ def test_clean_up_runs_after_a_restart_that_has_failed(running):
 WAIT = "member.run(task=shell, command='touch /run/begun; until test -e /run/continue; do sleep 0.1; done')"
 
 
-def test_an_interrupted_restart_is_finished_first_and_own_tasks_run_under_the_lock(running):
+def test_an_interrupted_restart_is_finished_first_and_own_tasks_run_under_the_lock(running, monkeypatch):
+    monkeypatch.chdir(running.directory)
     running.lab.run("node-1", f"mv {MANIFEST} /etc/kubernetes/etcd.yaml.out")
     running.await_stop("node-1")
     wait = WAIT.replace("member.run", "run.on_all_hosts")
     save(running, "deploy", shipped("deploy").replace("(place_files)\n", f"(place_files)\n    {wait}\n"))
     process = start_and_wait(running, "--set", 'etcd_extra_sans=["etcd.example.com"]')
-    assert "is being changed by" in nornir_etcd.safe_to_stop(load_workspace(running.directory), "node-2").line
+    answer = nornir_etcd.safe_to_stop(running.nornir(), "node-2")
     for node in NODES:
         running.lab.run(node, "touch /run/continue")
     run = running.finish(process)
     assert run.code == 0, run.out + run.err
+    assert "is being changed by" in answer.line
     assert labels(run)[0] == "put-manifest-back"
     assert labels(run).index("place-files") + 1 == labels(run).index("shell") < labels(run).index("replace-manifest")
 
