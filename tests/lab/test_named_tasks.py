@@ -11,6 +11,7 @@ from textwrap import indent
 import pytest
 
 import nornir_etcd
+from nornir_etcd import tasks
 from nornir_etcd.workspace import create_workspace
 from tests.faults.faults import NODES
 from tests.lab import in_place, maintenance
@@ -179,6 +180,56 @@ def test_clean_up_runs_after_a_failure(running, work):
     run = running.deploy(*RESTART, code=3)
     assert [step["status"] for step in run.steps("task") if step["reason"].startswith("rm")] == ["done"]
     assert (out_of_service(running.lab), running.containers()) == ([], before)
+
+
+def test_in_a_run_without_a_failure_the_member_is_awaited_after_its_clean_up(running):
+    with_balancer(running, "pass")
+    run = running.deploy(*RESTART)
+    assert labels(run)[:5] == ["shell", "await-member", "replace-manifest", "shell", "await-member"]
+    assert out_of_service(running.lab) == []
+
+
+def test_clean_up_that_the_gate_refuses_still_runs_and_no_further_turn_does(running):
+    with_balancer(running, "pass")
+    path = running.directory / "runbooks/deploy.py"
+    wait = WAIT.replace("member.run", "member.read")
+    path.write_text(path.read_text().replace("        finally:", f"            {wait}\n        finally:"))
+    before = running.containers()["node-3"]
+    process = start_and_wait(running)
+    running.lab.kill("node-2")
+    running.lab.run("node-1", "touch /run/continue")
+    run = running.finish(process)
+    assert (run.code, bool(run.cluster["refusals"])) == (3, True), run.out + run.err
+    assert [step["status"] for step in run.steps("replace-manifest")] == ["done", "skipped", "skipped"]
+    assert running.lab.run("node-1", "ls /run/etcd-maintenance", check=False).returncode
+    assert running.lab.run("node-3", "crictl ps -q --name '^etcd$' --state Running").stdout.strip() == before
+
+
+def test_the_named_tasks_also_work_alone(running, monkeypatch):
+    monkeypatch.chdir(running.directory)
+    nr = running.nornir()
+    first = nr.filter(name="node-1")
+    (cluster,), _ = nornir_etcd.clusters_in(nr.inventory, {"etcd_snapshot_count": "20000"})
+    before = running.containers()
+    try:
+        assert not first.run(task=tasks.rehearse_upgrade, cluster=cluster).failed
+        assert first.run(task=tasks.replace_manifest, cluster=cluster, dry_run=True)["node-1"].changed
+        assert running.containers() == before
+        assert not first.run(task=tasks.replace_manifest, cluster=cluster).failed
+        assert [node for node, container in running.containers().items() if container != before[node]] == ["node-1"]
+        checked = nr.run(task=tasks.check_deployment, cluster=cluster)
+    finally:
+        nr.close_connections(on_failed=True)
+    assert [node for node in NODES if "manifest.drift" in checked[node].result] == ["node-2", "node-3"]
+
+
+def test_members_apply_runs_its_changed_file(running):
+    mark = "    run.read(shell, name='before', command='true')\n    run.plan("
+    save(running, "members", shipped("members").replace("    run.plan(", mark))
+    running.inventory(data=SETTINGS, hosts={"node-2": {"etcd_member": "absent"}})
+    run = running.run("members", "apply", "--accept-no-margin")
+    assert (run.code, run.report["runbook"], labels(run)[0]) == (0, "members apply", "before"), run.out + run.err
+    assert [step["status"] for step in run.steps("remove-member")] == ["done"]
 
 
 def test_clean_up_runs_after_a_restart_that_has_failed(running):

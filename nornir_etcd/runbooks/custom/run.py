@@ -83,7 +83,10 @@ class Member:
         from nornir_etcd.runbooks.custom.tasks import TaskCall
 
         with self._session.own_work():
-            return self._require_turn("run").run(TaskCall(task, arguments, name, hide_output, in_dry_run=in_dry_run))
+            turn = self._require_turn("run")
+            turn.ask_before_clean_up()
+        with self._session.own_work():  # A refusal from above is now an earlier failure, which clean-up ignores.
+            return turn.run(TaskCall(task, arguments, name, hide_output, in_dry_run=in_dry_run))
 
     def drain(
         self, *, timeout: float = 600, delete_emptydir_data: bool = False, delete_bare_pods: bool = False

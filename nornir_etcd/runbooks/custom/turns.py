@@ -18,7 +18,7 @@ For example, a runbook calls `member.run(install)` and then `member.reboot()` on
 
 import time
 from collections.abc import Collection, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 
 from nornir.core.task import MultiResult
@@ -43,7 +43,7 @@ from nornir_etcd.plan.step import Step
 from nornir_etcd.plan.turns import hand_over_steps, machine_refusal, why_not_serving
 from nornir_etcd.report.model import REBOOT
 from nornir_etcd.runbooks.custom.nodes import TurnNode
-from nornir_etcd.runbooks.custom.session import RunbookSession
+from nornir_etcd.runbooks.custom.session import RunbookEnded, RunbookSession
 from nornir_etcd.runbooks.custom.steps import StepEnd, carry_out
 from nornir_etcd.runbooks.custom.tasks import TaskCall, run_task
 
@@ -181,8 +181,8 @@ class MemberTurn:
     def run(self, call: TaskCall, seconds: float = 0) -> MultiResult:
         """Run a task that may disturb the member. Pass the gate first, unless its permission is still in `allowed`.
 
-        `seconds` is the time limit of the task, if it is known. Clean-up undoes what the turn has done, so the gate is
-        only asked if the turn has done nothing: another member's failure must not keep this one out of service.
+        `seconds` is the time limit of the task, if it is known. Clean-up undoes what the turn has done, so it needs no
+        permission once the turn has begun: another member's failure must not keep this one out of service.
         """
         is_clean_up = self.session.is_cleaning_up
         if is_clean_up and self.has_begun:
@@ -198,6 +198,15 @@ class MemberTurn:
             self.is_rebooted = call.action == REBOOT
         self.session.end_if_failed()
         return results[self.host]
+
+    def ask_before_clean_up(self) -> None:
+        """Pass the gate before clean-up, unless the runbook has ended. The member is then awaited after it.
+
+        A refusal ends the runbook, but only after the clean-up.
+        """
+        if self.session.is_cleaning_up and self.has_begun and self.session.may_continue:
+            with suppress(RunbookEnded):
+                self._require_permission()
 
     def drain(self, options: DrainOptions) -> None:
         """Drain the host's node. Nodes that an earlier run has left cordoned are uncordoned first, to take its Pods."""
