@@ -14,7 +14,7 @@ from nornir_etcd.apply.actions import CONDITIONS, FIRST_PARTS, FUNCTIONS, StepOu
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.deployment.await_member import container_log
 from nornir_etcd.apply.stops import run_to_end
-from nornir_etcd.etcd_client.route import disconnect
+from nornir_etcd.etcd_client.route import use_own_files
 from nornir_etcd.exceptions import EtcdError, NornirEtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation
@@ -133,7 +133,8 @@ def run_controller_step(context: ApplyContext, step: Step, observation: ClusterO
     else:
         # The open etcd connections may still use a client certificate that the step has replaced.
         for host in context.nr.inventory.hosts.values():
-            disconnect(host)
+            use_own_files(host, context.cluster.member(host.name))
+    applied.notes += running.outcome.notes
     applied.steps.append(running.report(error=message))
 
 

@@ -18,7 +18,6 @@ from dataclasses import replace
 from functools import cache
 from typing import NamedTuple
 
-from nornir_etcd.checks.certificates.pem import CONTROLLER_FOLDER
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import EXCEPTION, Kind, Sources
 from nornir_etcd.checks.waivers import waive
@@ -252,8 +251,6 @@ def _key(finding: Finding) -> FindingKey:
 
 def _can_explain(cause: Finding, finding: Finding) -> bool:
     """Return whether `cause` is severe enough, certain enough and has the right evidence to explain `finding`."""
-    if CONTROLLER_FOLDER in finding.evidence and finding.severity is Severity.UNKNOWN:
-        return False  # The controller lacks a file, which no fault of a host explains.
     is_same_member = cause.subject == finding.subject and cause.code not in {"member.missing", "cert.files"}
     if finding.code == "peer.mesh" and finding.severity is Severity.CRITICAL and is_same_member:
         return False  # This finding is about the member's peers, not about the member.

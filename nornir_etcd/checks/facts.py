@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.etcd.answers import MemberStatus
 from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.model.unfinished import Unfinished
 from nornir_etcd.plan.unfinished import unfinished_work
@@ -36,7 +37,7 @@ class ClusterFacts:
     """Everything that checks may look at: a cluster's observed state, and what the controller knows about it."""
 
     state: ClusterState
-    issued: Mapping[str, bytes]  # PEM of the certificate that the controller issued, by host name
+    issued: Mapping[str, bytes]  # PEM of the certificate that each host should have: its own, or a renewed one
     now: datetime  # the controller's time
     definitions: Mapping[str, str] = field(default_factory=dict)  # as deploy would write them, by host name
     authority: AuthorityReport | None = None  # the CAs in the controller's folder; None if there are none
@@ -50,6 +51,8 @@ class ClusterFacts:
     is_maintained: bool = False  # whether this run has just done all the maintenance that it can
     has_selection: bool = False  # whether the user has named the checks to run
     encryption: EncryptionState | None = None  # None if it was not read, or no API server on the hosts uses the cluster
+    borrowed: str = ""  # HOST:PATH of the client certificate, if it was read from a host
+    outdated: Refusal | None = None  # set if the controller's CAs are behind those of the hosts
 
     @cached_property
     def statuses(self) -> dict[str, MemberStatus]:

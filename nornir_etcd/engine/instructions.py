@@ -8,7 +8,7 @@ from pathlib import Path
 from nornir_etcd.checks.advice import with_commands
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.situation import Situation
-from nornir_etcd.etcd_client.connection import FILE_EXTRAS
+from nornir_etcd.etcd_client.connection import FILE_EXTRAS, HostFile, PemFile
 from nornir_etcd.etcd_client.route import connection_extras
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.new_definitions import JOIN_REMEDY
@@ -36,11 +36,15 @@ def refusal_with_instructions(refusal: Refusal, command: Command, situation: Sit
     return replace(refusal, remedy=instead(_with_controller_files(situation), situation.state) or refusal.remedy)
 
 
+def _path_to_type(file: PemFile) -> str:
+    """Return the absolute path of a file on the controller, or a placeholder if the run has read it from a host."""
+    return f"COPY-OF-{file}" if isinstance(file, HostFile) else str(Path(file).expanduser().absolute())
+
+
 def _with_controller_files(situation: Situation) -> DesiredState:
     paths = {}
     for member in situation.state.hosts:
         with suppress(PkiError, KeyError):  # These errors are reported when the controller connects.
             extras = connection_extras(situation.nr.inventory.hosts[member.name], member)
-            files = {name: Path(str(extras[name])).expanduser() for name in FILE_EXTRAS if extras.get(name)}
-            paths[member.name] = {name: str(path.absolute()) for name, path in files.items()}
+            paths[member.name] = {name: _path_to_type(extras[name]) for name in FILE_EXTRAS if extras.get(name)}
     return situation.desired.with_inputs(ControllerFiles(paths))

@@ -71,7 +71,7 @@ def check_and_report(command: Command, progress: ClusterProgress) -> Generator[S
         outcome=_outcome(command, progress),
         authority=authority_report(cluster, situation.content, observation),
         certificates=controller_certificates(store_of(cluster).controller_files(situation.content))
-        if cluster.declared
+        if cluster.declared and not situation.content.is_borrowed
         else [],
         members=member_reports(cluster, observation, changed=progress.applied.changed, now=now),
         plan=progress.applied.steps,

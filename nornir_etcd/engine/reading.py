@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Generator
 from dataclasses import replace
+from datetime import datetime, timezone
 
 from nornir.core import Nornir
 
@@ -15,17 +16,20 @@ from nornir_etcd.engine.comparison import compare_snapshots
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.nights import read_night
 from nornir_etcd.engine.situation import Situation, desired_state
+from nornir_etcd.etcd_client.borrowed import borrowed_files
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ApiServerState, ClusterObservation
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.compaction import with_compact_revisions
 from nornir_etcd.observe.containers import observe_crash_logs
+from nornir_etcd.observe.credentials import borrow_from_hosts
 from nornir_etcd.observe.encryption import observe_encryption
 from nornir_etcd.observe.exposure import observe_exposures
 from nornir_etcd.observe.logs import observe_milestones
 from nornir_etcd.observe.peers import observe_unlisted
 from nornir_etcd.observe.stuck import observe_processes, silent_processes
+from nornir_etcd.plan.certificates.installed import with_installed
 from nornir_etcd.plan.corruption import needs_snapshots
 from nornir_etcd.plan.data.exchange import in_present_modes
 from nornir_etcd.signers.store import store_of
@@ -53,8 +57,12 @@ def read_cluster(  # noqa: PLR0913 - the run, and how much to read
     Raises:
         NornirEtcdError: something on the controller cannot be read, such as the store of the backups.
     """
-    store = store_of(cluster).read()
+    stored = store_of(cluster).read()
     observation = _observe_for_command(command, nr, cluster, run, deep=deep)
+    store = with_installed(stored, cluster_state(cluster, observation).members, datetime.now(tz=timezone.utc))
+    if store.outdated and not any(map(borrowed_files, nr.inventory.hosts.values())):
+        borrow_from_hosts(nr, cluster, observation.hosts)  # The members may no longer accept this copy's certificate.
+        observation = _observe_for_command(command, nr, cluster, run, deep=deep)
     surveyed = [run.surveyed[cluster.name]] if cluster.name in run.surveyed else []
     inputs = before.desired.inputs if before else (*command.inputs, *surveyed)
     if command.keeps_modes and before is None:

@@ -14,6 +14,7 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.inventory import named_ca
 from nornir_etcd.etcd.versions import version_or_none
+from nornir_etcd.etcd_client.borrowed import borrowed_files
 from nornir_etcd.etcd_client.connection import load_pem_file
 from nornir_etcd.etcd_client.route import connection_extras
 from nornir_etcd.exceptions import PkiError
@@ -29,6 +30,7 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.pki.certificate import only_certificates
 from nornir_etcd.pki.store_content import StoreContent
+from nornir_etcd.plan.certificates.installed import outdated_refusal
 from nornir_etcd.plan.deployment.releases import newest_release, with_present_releases
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Plan
@@ -45,7 +47,7 @@ class Situation:
     Attributes:
         nr: Nornir with exactly the hosts of the cluster.
         run: the data that all clusters of the run share.
-        content: the CAs and certificates in the controller's folder.
+        content: the CAs and certificates in the controller's folder, completed with those on the hosts.
         observation: the state of hosts and members.
         desired: the expected state.
         given: the expected cluster before `with_host_details` has added facts from its hosts.
@@ -110,9 +112,10 @@ class Situation:
         authority = authority_report(cluster, store, observation)
         member = next((member for member in cluster.members if member.tls("client") == "mutual"), cluster.members[0])
         client = None
+        borrowed = borrowed_files(inventory.hosts[member.name]).get("cert") if member.name in inventory.hosts else None
         with suppress(PkiError, KeyError):  # These errors are reported when the controller connects.
             client = load_pem_file(
-                "", str(connection_extras(inventory.hosts[member.name], member)["cert"]), only_certificates
+                "", connection_extras(inventory.hosts[member.name], member)["cert"], only_certificates
             )
         if cluster.declared and store.trusted is not None and not named_ca(inventory, cluster):
             cluster = replace(cluster, ca=store.trusted_with_issuers)  # The run may have changed the trusted CAs.
@@ -133,6 +136,8 @@ class Situation:
             has_selection=bool(self.run.selection.check),
             encryption=self.encryption,
             is_maintained=self.is_maintained,
+            borrowed=str(borrowed or ""),
+            outdated=outdated_refusal(store, cluster.name, member.settings),
         )
 
     def _last_night(self) -> NightRecord | None:
@@ -143,9 +148,9 @@ class Situation:
 
     def _accepted_definitions(self, cluster: Cluster) -> tuple[Mapping[str, str], Mapping[str, Fault]]:
         """Return the definitions with which the checks compare the hosts, and why some cannot be edited."""
-        if cluster == self.cluster and self.content.trusted:
+        if cluster == self.cluster:
             return self.desired.definitions, self.desired.uneditable
-        return _definitions(self.nr, cluster, self.run, self.content, self.observation, trusting_hosts=True)
+        return _definitions(self.nr, cluster, self.run, self.content, self.observation)
 
 
 @dataclass(frozen=True)
@@ -223,16 +228,10 @@ def desired_state(
     )
 
 
-def _definitions(  # noqa: PLR0913 - those of `render_definitions`
-    nr: Nornir,
-    cluster: Cluster,
-    run: RunContext,
-    store: StoreContent,
-    observation: ClusterObservation,
-    *,
-    trusting_hosts: bool = False,
+def _definitions(
+    nr: Nornir, cluster: Cluster, run: RunContext, store: StoreContent, observation: ClusterObservation
 ) -> tuple[dict[str, str], dict[str, Fault]]:
     """Return the result of `render_definitions`. Without SSH it is empty, because no host's definition is read."""
     if not run.options.ssh:
         return {}, {}
-    return render_definitions(nr, cluster, run.templates, store, observation, trusting_hosts=trusting_hosts)
+    return render_definitions(nr, cluster, run.templates, store, observation)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar, get_args
 
@@ -46,6 +47,21 @@ FILE_EXTRAS = ("cacert", "cert", "key")
 # part. gRPC reads this variable once, at its first use. It is set here and not in `open`, because changing the
 # environment is not thread-safe.
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")
+
+
+@dataclass(frozen=True)
+class HostFile:
+    """A certificate or key that was read from a host. In the extras, it stands in place of a path."""
+
+    host: str
+    path: str
+    content: bytes = field(repr=False)
+
+    def __str__(self) -> str:
+        return f"{self.host}:{self.path}"
+
+
+PemFile = str | HostFile
 
 
 class Etcd:
@@ -163,7 +179,7 @@ def _channel_options(connect_timeout: float, server_name: str | None) -> list[tu
     return options
 
 
-def channel_credentials(host: str, files: Mapping[str, str]) -> grpc.ChannelCredentials:
+def channel_credentials(host: str, files: Mapping[str, PemFile]) -> grpc.ChannelCredentials:
     """Read and check the certificate files, and return gRPC's credentials.
 
     gRPC itself would report an unusable file later, and only as "lame client channel".
@@ -212,15 +228,15 @@ def usable_private_key(text: bytes) -> bytes:
     return key
 
 
-def load_pem_file(host: str, path: str, load: Callable[[bytes], T]) -> T:
+def load_pem_file(host: str, path: PemFile, load: Callable[[bytes], T]) -> T:
     """Read a certificate or key file, convert it to PEM, and return the result of `load` for that text.
 
     Raises:
         PkiError: the file is missing or unreadable, or `load` refuses its content.
     """
     try:
-        content = textfile.read_bytes(Path(path).expanduser())
-        return load(pem.to_pem(content, path))
+        content = path.content if isinstance(path, HostFile) else textfile.read_bytes(Path(path).expanduser())
+        return load(pem.to_pem(content, str(path)))
     except OSError as error:
         reason = error.strerror or str(error)
         raise PkiError(f"file {path} cannot be read", host=host, found=reason, remedy=FILES_REMEDY) from error

@@ -2,7 +2,7 @@
 
 `task.host.get_connection("etcd", task.nornir.config)` returns an `etcd3.MultiEndpointEtcd3Client`. Use its own methods,
 its raw stubs, or the functions in `nornir_etcd.etcd_client.rpc`. The certificate files are those that `deploy` keeps,
-unless the inventory names others:
+or else those on the member's host, unless the inventory names others:
 
     connection_options:
       etcd:
@@ -18,9 +18,11 @@ from typing import Any
 
 from nornir.core.inventory import Host
 
+from nornir_etcd.etcd_client.borrowed import borrow, use_borrowed
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME, Etcd
-from nornir_etcd.etcd_client.route import route_to
+from nornir_etcd.etcd_client.route import lacks_files, route_to
 from nornir_etcd.model.cluster import Member
+from nornir_etcd.model.paths import layout
 from nornir_etcd.settings import HostVariables, load_settings
 
 
@@ -50,7 +52,10 @@ class EtcdOfHost(Etcd):
         if host is None or config is None or extras != host.get_connection_parameters(CONNECTION_NAME).extras:
             super().open(hostname, extras=extras)
         else:
-            plugin = route_to(host, config, member_from_host(host)).open_plugin()
+            member = member_from_host(host)
+            if lacks_files(host, member):
+                use_borrowed(host, borrow(host, config, member, layout(member.settings)))
+            plugin = route_to(host, config, member).open_plugin()
             self.connection = plugin.connection
             self.relay = plugin.relay
 

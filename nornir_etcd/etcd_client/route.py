@@ -15,7 +15,9 @@ from nornir.core.plugins.connections import ConnectionPlugin
 from nornir_etcd.etcd.http_ports import HttpPort
 from nornir_etcd.etcd.transport import MODES_WITH_CERT_FILES
 from nornir_etcd.etcd_client import https, tls
-from nornir_etcd.etcd_client.connection import CONNECTION_NAME, FILE_EXTRAS, Etcd
+from nornir_etcd.etcd_client.borrowed import borrowed_files, forget_borrowed, use_borrowed
+from nornir_etcd.etcd_client.connection import CONNECTION_NAME, FILE_EXTRAS, Etcd, PemFile
+from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.signers.store import CertificateStore
 from nornir_etcd.ssh.tunnel import Tunnel, existing_tunnel, open_tunnel
@@ -88,16 +90,14 @@ class Route(NamedTuple):
         return float(self.member.settings.etcd_timeout)
 
     @property
-    def certificate(self) -> str | None:
-        """The path of the client certificate that the controller presents to the member; None if there is none."""
-        path = connection_extras(self.host, self.member).get("cert")
-        return str(path) if path else None
+    def certificate(self) -> PemFile | None:
+        """The client certificate that the controller presents to the member; None if there is none."""
+        return connection_extras(self.host, self.member).get("cert") or None
 
     @property
     def port(self) -> int:
         """The member's client port, unless the connection options name another port."""
-        extras = self.host.get_connection_parameters(CONNECTION_NAME).extras or {}
-        return int(extras.get("port", self.member.client_port))
+        return int(_extras_of(self.host).get("port", self.member.client_port))
 
     def session(
         self, dial: tls.Dial | None = None, port: HttpPort | None = None
@@ -110,7 +110,7 @@ class Route(NamedTuple):
                 port's address.
         """
         extras = connection_extras(self.host, self.member)
-        files = {name: str(extras[name]) for name in FILE_EXTRAS if extras.get(name)}
+        files = {name: extras[name] for name in FILE_EXTRAS if extras.get(name)}
         server_name = str(extras.get("server_name") or self.address)
         dial = dial or self.dial
         port = port or HttpPort(self.address, self.port, has_tls=extras.get("tls") != "none")
@@ -213,21 +213,50 @@ def reset_connection(host: Host, address: str) -> None:
         tunnel.set_address(address)
 
 
+def use_own_files(host: Host, member: Member) -> None:
+    """Make the next call use the controller's certificate files, which have changed. If it has none, borrowed stay."""
+    borrowed = borrowed_files(host)
+    forget_borrowed(host)
+    if borrowed and lacks_files(host, member):
+        use_borrowed(host, borrowed)
+    disconnect(host)
+
+
 def connection_extras(host: Host, member: Member) -> Mapping[str, Any]:
     """Return the certificate files to use, and the inventory's other connection options.
 
     Raises:
-        PkiError: the controller has no client certificate.
+        PkiError: the controller has no client certificate, and has borrowed none.
     """
-    extras = host.get_connection_parameters(CONNECTION_NAME).extras or {}
+    extras = _extras_of(host)
     client_tls = extras.get("tls", member.tls("client"))
     if client_tls not in MODES_WITH_CERT_FILES:  # The files may be set for a group whose other members need them.
         return {name: value for name, value in extras.items() if name not in FILE_EXTRAS} | {"tls": client_tls}
     if "cacert" in extras:
         return extras
-    return {**extras, **_stored_files(member.settings.generate_certs_dir, is_mutual=client_tls == "mutual")}
+    return {**extras, **(borrowed_files(host) or _stored_files(member, is_mutual=client_tls == "mutual"))}
 
 
-def _stored_files(directory: str, *, is_mutual: bool) -> Mapping[str, str]:
-    store = CertificateStore(Path(directory))
+def uses_stored_files(host: Host, member: Member) -> bool:
+    """Whether the connection to a member needs certificate files that the inventory does not name."""
+    extras = _extras_of(host)
+    return extras.get("tls", member.tls("client")) in MODES_WITH_CERT_FILES and "cacert" not in extras
+
+
+def lacks_files(host: Host, member: Member) -> bool:
+    """Whether the connection to a member needs files that the controller's folder lacks, and none are borrowed."""
+    if not uses_stored_files(host, member) or borrowed_files(host):
+        return False
+    try:
+        return not Path(connection_extras(host, member)["cacert"]).is_file()
+    except PkiError:
+        return True
+
+
+def _extras_of(host: Host) -> Mapping[str, Any]:
+    return host.get_connection_parameters(CONNECTION_NAME).extras or {}
+
+
+def _stored_files(member: Member, *, is_mutual: bool) -> Mapping[str, str]:
+    store = CertificateStore(Path(member.settings.generate_certs_dir))
     return store.client_files() if is_mutual else {"cacert": str(store.cacert())}

@@ -160,9 +160,9 @@ def use_certificate(context: ssl.SSLContext, certificate: bytes, key: bytes) -> 
     Raises:
         OSError: the certificate and the key are unreadable or do not match, or the key has a passphrase.
     """
-    with _temporary_path(certificate + key) as path:
+    with _temporary_path(certificate) as path, _piped_path(key) as key_path:
         # An encrypted key must not prompt for its password on the terminal.
-        context.load_cert_chain(path, password=lambda: "")
+        context.load_cert_chain(path, key_path, password=lambda: "")
 
 
 def context_with_certificate(certificate: bytes, key: bytes) -> SSL.Context:
@@ -184,7 +184,7 @@ def context_with_certificate(certificate: bytes, key: bytes) -> SSL.Context:
 
 @contextmanager
 def _temporary_path(content: bytes) -> Iterator[str]:
-    """Yield a path to an unnamed temporary file with this content, because OpenSSL reads keys from files.
+    """Yield a path to an unnamed temporary file with this content, because OpenSSL reads chains from files.
 
     os.memfd_create is missing in Pythons that were built for old releases of Linux, such as those of uv.
     """
@@ -192,6 +192,16 @@ def _temporary_path(content: bytes) -> Iterator[str]:
         file.write(content)
         file.flush()
         yield f"/proc/self/fd/{file.fileno()}"
+
+
+@contextmanager
+def _piped_path(key: bytes) -> Iterator[str]:
+    """Yield a path from which a private key can be read once. Unlike a temporary file, a pipe never reaches a disk."""
+    reading, writing = os.pipe()
+    with open(reading, "rb"):  # noqa: PTH123 - a descriptor
+        with open(writing, "wb") as pipe:  # noqa: PTH123 - a descriptor
+            pipe.write(key)
+        yield f"/proc/self/fd/{reading}"
 
 
 def _unreachable_error(address: str, port: int, reason: str) -> EtcdUnreachable:

@@ -40,6 +40,7 @@ CLUSTER_WIDE_VARIABLES = (
     "cfssl_dir",
     "etcd_ca_passphrase_env",
     "etcd_ca_passphrase_file",
+    "etcd_shared_ca_dir",
     "etcd_snapshot_timeout",
     "etcd_compaction_revisions",
     "etcd_backup_store",

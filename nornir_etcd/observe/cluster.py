@@ -26,7 +26,7 @@ from nornir_etcd.etcd.answers import Scrape
 from nornir_etcd.etcd.http_ports import NoHttp
 from nornir_etcd.etcd.metrics import read_metrics
 from nornir_etcd.etcd_client.http_route import forget_flags, remember_flags
-from nornir_etcd.etcd_client.route import KeptSession, switch_to_tunnel
+from nornir_etcd.etcd_client.route import KeptSession, lacks_files, switch_to_tunnel
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.definition import advertised_address
@@ -36,6 +36,7 @@ from nornir_etcd.model.own_urls import further_peer_addresses
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state, discard_replaced_answers, is_healthy
 from nornir_etcd.observe.crash_loop import CRASH_SECONDS, may_be_between_crashes
+from nornir_etcd.observe.credentials import borrow_from_hosts
 from nornir_etcd.observe.examination import observe_deeper, unexamined_endpoint
 from nornir_etcd.observe.hashes import with_hashes
 from nornir_etcd.observe.host import observe_host
@@ -120,6 +121,8 @@ def _observe_once(  # noqa: PLR0913 - one keyword for each part
         kept = {name: stack.enter_context(closing(KeptSession())) for name in nr.inventory.hosts if deep}
         with ThreadPool(max_workers=1) as pool:
             reading = pool.submit(read_hosts, nr.inventory.hosts)
+            if ssh and any(lacks_files(host, cluster.member(name)) for name, host in nr.inventory.hosts.items()):
+                borrow_from_hosts(nr, cluster, reading.result())
             endpoints = run_on_hosts(
                 nr, observe_endpoint, _unqueried_endpoint, cluster=cluster, tunnel=False, kept=kept
             )

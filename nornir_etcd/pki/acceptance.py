@@ -18,7 +18,7 @@ _NO_CHECK_TIME = 0x200000
 
 def certificate_faults(  # noqa: PLR0913 - the decision depends on all of them
     certificate_pem: bytes,
-    key_pem: bytes,
+    key_pem: bytes | None,
     *,
     trusted_pem: bytes,
     request: LeafRequest,
@@ -32,7 +32,7 @@ def certificate_faults(  # noqa: PLR0913 - the decision depends on all of them
 
     Args:
         certificate_pem: the certificate, followed by the intermediate CAs that are served with it.
-        key_pem: its private key.
+        key_pem: its private key; None if it is on a host, and is checked there.
         trusted_pem: the CA or bundle that peers and clients trust.
         request: the expected certificate; its names include the member's address for its peers.
         now: the current time, with a time zone.
@@ -49,7 +49,7 @@ def certificate_faults(  # noqa: PLR0913 - the decision depends on all of them
     try:
         info = certificates.describe(certificate_pem)
         leaf, *intermediates = certificates.load_all(certificate_pem)
-        public_key = keys.public_key_of(key_pem)
+        public_key = None if key_pem is None else keys.public_key_of(key_pem)
     except PkiError as error:
         return [f"unreadable ({error})"]
     usages = REQUIRED_USAGES[request.usage]

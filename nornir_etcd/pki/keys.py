@@ -76,7 +76,7 @@ def load_key(pem: bytes, passphrase: bytes | None = None, *, test_primes: bool =
         PkiError: the key is unreadable, the passphrase is missing or wrong, or etcd does not support this type of key.
     """
     pem = pem.replace(CFSSL_ED25519, _PKCS8)
-    encrypted = b"BEGIN ENCRYPTED PRIVATE KEY" in pem or b"Proc-Type: 4,ENCRYPTED" in pem
+    encrypted = is_encrypted(pem)
     if encrypted and passphrase is None:
         raise PkiError("private key", expected="its passphrase", found="none", remedy=_ENCRYPTED_KEY_REMEDY)
     try:
@@ -88,6 +88,11 @@ def load_key(pem: bytes, passphrase: bytes | None = None, *, test_primes: bool =
     if not isinstance(key, PrivateKey):
         raise PkiError("private key", expected="an ECDSA, RSA or Ed25519 key", found=type_of(key.public_key()))
     return key
+
+
+def is_encrypted(pem: bytes) -> bool:
+    """Return whether a private key has a passphrase."""
+    return b"BEGIN ENCRYPTED PRIVATE KEY" in pem or b"Proc-Type: 4,ENCRYPTED" in pem
 
 
 def public_key_of(pem: bytes) -> PublicKey:

@@ -22,6 +22,8 @@ def renewal_reason(  # noqa: PLR0913 - the decision depends on all of them
     renew_days: int,
     force: bool = False,
     issuers_pem: bytes = b"",
+    needs_root: bool = True,
+    is_installed: bool = False,
 ) -> str | None:
     """Return why a certificate must be renewed, or None if it can stay.
 
@@ -37,6 +39,8 @@ def renewal_reason(  # noqa: PLR0913 - the decision depends on all of them
         renew_days: a certificate with fewer full days left is due.
         force: whether to renew the certificate even if it is not due.
         issuers_pem: the CAs above `ca_pem`, if that lacks them. A certificate that one of them has signed is renewed.
+        needs_root: see `load_authority`.
+        is_installed: whether the certificate is a host's, whose key is only there.
 
     Returns:
         The first reason, for a plan: "expires in 12 days (due with fewer than 30 left)".
@@ -46,12 +50,18 @@ def renewal_reason(  # noqa: PLR0913 - the decision depends on all of them
     """
     if certificate_pem is None:
         return "missing" if key_pem is None else "the certificate is missing"
-    if key_pem is None:
+    if key_pem is None and not is_installed:
         return "the key is missing"
     if ca_pem is None:
         return "the CA that signed it is missing"
     for fault in certificate_faults(
-        certificate_pem, key_pem, trusted_pem=ca_pem, request=request, now=now, issuers_pem=issuers_pem
+        certificate_pem,
+        key_pem,
+        trusted_pem=ca_pem,
+        request=request,
+        now=now,
+        issuers_pem=issuers_pem,
+        needs_root=needs_root,
     ):
         return fault
     ca, *bundled_cas = certificates.load_all(ca_pem)

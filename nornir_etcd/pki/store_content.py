@@ -19,10 +19,17 @@ RUN_CERTS = "run `nornir-etcd certs` first"
 
 @dataclass(frozen=True)
 class Pair:
-    """A certificate and its private key in PEM; None if the file is missing."""
+    """A certificate and its private key in PEM; None if the file is missing.
+
+    Attributes:
+        replaces: the fingerprints of the certificates that the hosts had when this one was issued in their place.
+        is_installed: whether this is a host's certificate, whose key is only there.
+    """
 
     certificate: bytes | None = None
     key: bytes | None = field(default=None, repr=False)
+    replaces: frozenset[str] = frozenset()
+    is_installed: bool = False
 
 
 class StoreContent(NamedTuple):
@@ -36,6 +43,15 @@ class StoreContent(NamedTuple):
     trust: Trust = Trust()
     other_authorities: Mapping[str, Pair] = {}  # The CAs that do not sign, by name, even if no longer trusted.
     has_trust_file: bool = False  # Whether `trust` was recorded, by a run or in a backup, and is not just the default.
+    is_locked: bool = False  # Whether the signing CA's key needs a passphrase that this run does not have.
+    is_borrowed: bool = False  # Whether the CAs are those that the hosts trust, because the folder lacks them.
+    is_shared: bool = False  # Whether a colleague has put the cluster's CAs into the workspace's shared file.
+    outdated: str = ""  # What shows that the folder has older CAs than the hosts; empty if it does not.
+
+    @property
+    def can_sign(self) -> bool:
+        """Whether the signing CA's key is available."""
+        return self.ca.key is not None and not self.is_locked
 
     @property
     def authorities(self) -> dict[str, Pair]:
@@ -84,8 +100,8 @@ class StoreContent(NamedTuple):
         """The certificates of all CAs in the store, including those that are no longer trusted."""
         return [pair.certificate for pair in self.authorities.values() if pair.certificate is not None]
 
-    def placeable(self, pairs: Mapping[str, Pair], host: str) -> tuple[bytes, bytes, bytes]:
-        """Return the certificate, the key and the CA bundle to install on a host.
+    def placeable(self, pairs: Mapping[str, Pair], host: str) -> tuple[bytes, bytes | None, bytes]:
+        """Return the certificate, the key and the CA bundle to install on a host. The key is None if it stays there.
 
         Args:
             pairs: either `leaves` or `apiservers`.
@@ -95,7 +111,7 @@ class StoreContent(NamedTuple):
             PkiError: the certificate, the key or the CA is missing.
         """
         pair = pairs.get(host, Pair())
-        if pair.certificate and pair.key and self.trusted:
+        if pair.certificate and (pair.key or pair.is_installed) and self.trusted:
             return pair.certificate, pair.key, self.trusted
         cause = "the CA, or the host's certificate or key, is missing"
         raise PkiError(f"{self.directory}", host=host, found=cause, remedy=RUN_CERTS)

@@ -22,8 +22,15 @@ CLUSTER = "cluster"
 
 Phase = Literal["settled", "trust-both", "new-leaves"]
 
-_NAME = r"[a-z0-9][a-z0-9-]{0,62}"
-_MAX_TRUSTED = 2
+CA_NAME = r"[a-z0-9][a-z0-9-]{0,62}"
+MAX_TRUSTED = 2
+OWN_CA_NAME = r"etcd-\d{8}t\d{6}z"
+"""The pattern for the name of a CA that this program has made for etcd. Its common name ends with it too."""
+
+
+def creation_order(name: str) -> tuple[bool, str]:
+    """Return a key that sorts the CAs of a cluster from the oldest to the newest."""
+    return name != CLUSTER, name
 
 
 class Trust(NamedTuple):
@@ -76,8 +83,8 @@ def load_trust(text: bytes, where: str) -> Trust:
         document = json.loads(text)
         signer = document["signer"]
         trusted = document["trusted"]
-        is_valid = all(isinstance(name, str) and re.fullmatch(_NAME, name) for name in (signer, *trusted))
-        if is_valid and 1 <= len(set(trusted)) == len(trusted) <= _MAX_TRUSTED and signer in trusted:
+        is_valid = all(isinstance(name, str) and re.fullmatch(CA_NAME, name) for name in (signer, *trusted))
+        if is_valid and 1 <= len(set(trusted)) == len(trusted) <= MAX_TRUSTED and signer in trusted:
             return Trust(signer, tuple(trusted))
     except (ValueError, TypeError, KeyError, RecursionError):
         pass

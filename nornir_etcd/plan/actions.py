@@ -79,12 +79,14 @@ class Action(str, Enum):
         """The disturbance that the gate must allow before this action; None if the action needs no permission."""
         return None if self.effect == "none" or self.effect == "replace-cluster" else self.effect  # noqa: PLR1714 - for mypy
 
+    IMPORT_CAS = "import-cas", "controller", "none"
     MAKE_CA = "make-ca", "controller", "none"
     MAKE_ETCD_CA = "make-etcd-ca", "controller", "none"
     ADD_CA = "add-ca", "controller", "none"
     SWITCH_SIGNER = "switch-signer", "controller", "none"
     RETIRE_CA = "retire-ca", "controller", "none"
     RENEW_CA = "renew-ca", "controller", "none"
+    EXPORT_CAS = "export-cas", "controller", "none"
     ISSUE_CLIENT = "issue-client", "controller", "none"
     ISSUE_CERTIFICATE = "issue-certificate", "controller", "none"
     ISSUE_APISERVER = "issue-apiserver", "controller", "none"

@@ -10,6 +10,7 @@ from nornir_etcd.model.rotation import rotation_phase
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.model.unfinished import SHORT_STOPS, Unfinished, Work
 from nornir_etcd.pki.store_content import StoreContent
+from nornir_etcd.plan.certificates.installed import outdated_refusal
 from nornir_etcd.plan.data.offline import plan_interrupted_defragmentation
 from nornir_etcd.plan.deployment.edits import join_refusals
 from nornir_etcd.plan.deployment.restart_method import put_back_steps
@@ -41,6 +42,7 @@ class Planner(NamedTuple):
         for_some_hosts: the command line to suggest if only some hosts can be read, with {} for their names; empty if
             the command cannot work on a part of a cluster.
         covers_cluster: whether all members may change, whatever is selected.
+        changes_cluster: whether the command is refused if this copy's CAs are outdated, or if all members are absent.
         rounds: maximum number of plans in one run. Another plan follows if the first one only restores the
             controller's access to the cluster, or if it was one of several phases.
     """
@@ -54,12 +56,15 @@ class Planner(NamedTuple):
     needs_hosts: bool = True
     for_some_hosts: str = ""
     covers_cluster: bool = False
+    changes_cluster: bool = True
     rounds: int = 3
 
 
 def plan(planner: Planner, desired: DesiredState, observation: ClusterObservation, store: StoreContent) -> Plan:
     """Ask what is unfinished, then run a command's guards, its planner and the gate. A refused plan has no steps."""
     state = cluster_state(desired.cluster, observation)
+    if planner.changes_cluster and (refusal := outdated_refusal(store, state.name, state.members[0].settings)):
+        return Plan(refusals=(refusal,), final=True)
     if planner.covers_cluster:
         desired = desired._replace(scope=frozenset(member.name for member in state.members))
     unfinished = unfinished_work(state, rotation_phase(desired.cluster, store, observation))
@@ -73,6 +78,10 @@ def plan(planner: Planner, desired: DesiredState, observation: ClusterObservatio
     if planner.needs_hosts and (unreadable := _unreadable_refusals(desired, state)):
         return Plan(refusals=(*unreadable, *_suggest_readable_hosts(planner, desired, state, store)))
     planned = _explain_lost_quorum(planner.decides(desired, state, store), planner, unfinished)
+    return _gate_and_complete(planned, planner, desired, state)
+
+
+def _gate_and_complete(planned: Plan, planner: Planner, desired: DesiredState, state: ClusterState) -> Plan:
     planned = gate_plan(planned, state, desired.definitions, accept_downtime=desired.accept_downtime)
     if refusal := api_refusal(planned, desired, state):
         return Plan(refusals=(refusal,), notes=planned.notes)

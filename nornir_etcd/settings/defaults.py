@@ -189,6 +189,8 @@ class Settings(BaseModel):
     """Environment variable on the controller with the passphrase of the CA's key."""
     etcd_ca_passphrase_file: ControllerPath | None = None
     """File on the controller (mode 0600) whose first line is the passphrase of the CA's key."""
+    etcd_shared_ca_dir: ControllerPath | None = None
+    """Folder in Git through which a team shares the CAs. Their keys are encrypted for the public keys in backup.pub."""
     # kubeadm's budgets: 5 minutes for the new container (UpgradeManifestTimeout), 10 tries of 15 s for the cluster
     # (performEtcdStaticPodUpgrade), both in cmd/kubeadm/app/phases/upgrade/staticpods.go.
     etcd_start_timeout: Seconds = 300

@@ -28,6 +28,7 @@ CONTROLLER_PATHS = (
     "cfssl_dir",
     "etcd_programs",
     "etcd_ca_passphrase_file",
+    "etcd_shared_ca_dir",
     "etcd_backup_store",
     "etcd_backup_identity",
 )

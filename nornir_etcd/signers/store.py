@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -14,13 +14,22 @@ from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.paths import former_ca
 from nornir_etcd.pki import certificate as certificates
-from nornir_etcd.pki import keys, pem
+from nornir_etcd.pki import keys
 from nornir_etcd.pki import trust as trusts
 from nornir_etcd.pki.authority import Authority
 from nornir_etcd.pki.expired_ca import with_newest_versions
 from nornir_etcd.pki.store_content import CA_CERTIFICATES, CA_KEYS, RUN_CERTS, Pair, StoreContent
 from nornir_etcd.pki.trust import CLUSTER, Trust
 from nornir_etcd.signers import private_files
+from nornir_etcd.signers.pairs import (
+    MEMBER_NAME,
+    pair_paths,
+    read_certificates,
+    read_key,
+    read_pair,
+    read_pairs,
+    write_pair,
+)
 from nornir_etcd.signers.passphrase import ca_passphrase
 
 if TYPE_CHECKING:
@@ -32,10 +41,6 @@ if TYPE_CHECKING:
 TRUST = "trust.json"
 BUNDLE = "trusted.pem"
 ANSIBLE_ROLE_PAIR = "etcd"  # The Ansible role stores etcd.pem and etcd-key.pem in the same folder.
-
-# A name must not end in `-key`, or its certificate would have the path of another member's key. In adopted clusters,
-# the name also includes the name of the file on the host, as in apiserver-etcd-client-HOST.
-_MEMBER_NAME = r"(?!.*-key\Z)[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}"
 
 _WRITE_LOCK = threading.Lock()
 """A lock that makes this process's threads write in turn. The folder's file lock would fail instead of waiting."""
@@ -57,11 +62,18 @@ class CertificateStore:
         directory: the folder; created by the first write.
         passphrase: returns the passphrase of the CA's key; called when the key is read or written.
         needs_root: whether an intermediate CA only signs if its file also has its root.
+        shared: the file in which a team shares these CAs; None if there is no such setting.
     """
 
     def __init__(
-        self, directory: Path, passphrase: Callable[[], bytes | None] = lambda: None, *, needs_root: bool = True
+        self,
+        directory: Path,
+        passphrase: Callable[[], bytes | None] = lambda: None,
+        *,
+        needs_root: bool = True,
+        shared: Path | None = None,
     ) -> None:
+        self._shared = shared
         self.directory = directory
         self._needs_root = needs_root
         self._passphrase = passphrase
@@ -82,21 +94,30 @@ class CertificateStore:
         authorities = {CLUSTER: self._read_ca()}
         for folder in sorted(self._authorities.glob("*/")):
             private_files.check_folder(folder)
-            authorities[folder.name] = _read_pair(folder, "ca")
+            authorities[folder.name] = read_pair(folder, "ca")
         for name in trust.trusted:
             if name != CLUSTER and authorities.get(name, Pair()).certificate is None:
                 path = self._authorities / name / CA_CERTIFICATES[0]
                 raise PkiError(f"{path}", found="the certificate of this trusted CA is missing", remedy="restore it")
+        signer = authorities.pop(trust.signer, Pair())
         return StoreContent(
             directory=self.directory,
-            ca=authorities.pop(trust.signer, Pair()),
-            leaves=_read_pairs(self._members),
-            client=_read_pair(self.directory, "client"),
-            apiservers=_read_pairs(self._apiservers),
+            ca=signer,
+            leaves=read_pairs(self._members),
+            client=read_pair(self.directory, "client"),
+            apiservers=read_pairs(self._apiservers),
             trust=trust,
             other_authorities=authorities,
             has_trust_file=(self.directory / TRUST).exists(),
+            is_locked=keys.is_encrypted(signer.key or b"") and not self._has_passphrase(),
+            is_shared=self._shared is not None and self._shared.exists(),
         )
+
+    def _has_passphrase(self) -> bool:
+        try:
+            return self._passphrase() is not None
+        except PkiError:  # Only a run that signs reports why.
+            return False
 
     def authority(self, *, now: datetime, name: str | None = None) -> Authority:
         """Load a CA with its private key, for issuing certificates. See `StoreContent.authority`.
@@ -124,7 +145,7 @@ class CertificateStore:
         paths = [stored.folder_of(name) / file for name in stored.authorities for file in CA_CERTIFICATES]
         with private_files.lock_for_writing(self.directory, self._members):
             for path in (*paths, self.directory / BUNDLE):
-                present = _read_certificates(path) or b""
+                present = read_certificates(path) or b""
                 if (newest := with_newest_versions(present, versions, now)) != present:
                     private_files.write_private_files((Path(former_ca(str(path))), present), (path, newest))
 
@@ -134,7 +155,7 @@ class CertificateStore:
         Args:
             stored: the result of `read`.
         """
-        files = {_pair_paths(self.directory, "client")[0]: stored.client.certificate}
+        files = {pair_paths(self.directory, "client")[0]: stored.client.certificate}
         files |= {self._ca_path(name): stored.authorities[name].certificate for name in stored.trust.trusted}
         return {str(path): certificate for path, certificate in files.items() if certificate is not None}
 
@@ -155,11 +176,11 @@ class CertificateStore:
         Raises:
             PkiError: one of the files is missing.
         """
-        pairs = [_pair_paths(self.directory, name) for name in ("client", ANSIBLE_ROLE_PAIR)]
+        pairs = [pair_paths(self.directory, name) for name in ("client", ANSIBLE_ROLE_PAIR)]
         paths = [self.cacert(), *next((pair for pair in pairs if pair[0].is_file()), pairs[0])]
         if not all(path.is_file() for path in paths):
-            cause = "the CA, or the controller's client certificate, is missing"
-            remedy = f"{RUN_CERTS}, or name them under connection_options.etcd.extras"
+            cause = "no CA and client certificate, and no valid ones were read from a host over SSH"
+            remedy = "use SSH, or name the files under connection_options.etcd.extras"
             raise PkiError(str(self.directory), found=cause, remedy=remedy)
         return dict(zip(("cacert", "cert", "key"), map(str, paths), strict=True))
 
@@ -176,16 +197,24 @@ class CertificateStore:
             cause = "the controller's client certificate is missing"
             raise PkiError(str(self.directory), found=cause, remedy=RUN_CERTS)
         files = {Path(path): certificate for path, certificate in self.controller_files(stored).items()}
-        files[_pair_paths(self.directory, "client")[1]] = stored.client.key
+        files[pair_paths(self.directory, "client")[1]] = stored.client.key
         for folder, pairs in ((self._members, stored.leaves), (self._apiservers, stored.apiservers)):
-            files |= {
-                _pair_paths(folder, name)[0]: pair.certificate for name, pair in pairs.items() if pair.certificate
-            }
+            files |= {pair_paths(folder, name)[0]: pair.certificate for name, pair in pairs.items() if pair.certificate}
         files[self.directory / TRUST] = trusts.dump_trust(stored.trust)
         if len(stored.trust.trusted) > 1:
             files[self.directory / BUNDLE] = stored.trusted_with_issuers or b""
         files[self.directory / private_files.GIT_IGNORE] = private_files.IGNORE_ALL
         return files
+
+    def ca_files(self, content: StoreContent) -> dict[str, bytes]:
+        """Return the files that would hold these CAs, by their path in the folder, with the trust file last."""
+        files: dict[str, bytes] = {}
+        for name, pair in content.authorities.items():
+            certificate, key = pair_paths(Path() if name == CLUSTER else Path(self._authorities.name, name), "ca")
+            files |= {str(path): pem for path, pem in ((key, pair.key), (certificate, pair.certificate)) if pem}
+        if len(content.trust.trusted) > 1:
+            files[BUNDLE] = content.trusted_with_issuers or b""
+        return files | {TRUST: trusts.dump_trust(content.trust)}
 
     def member(self, name: str) -> Pair:
         """Read a member's certificate and key. A missing file gives None in the pair.
@@ -193,7 +222,7 @@ class CertificateStore:
         Raises:
             PkiError: one of the files cannot be read.
         """
-        return _read_pair(self._members, name)
+        return read_pair(self._members, name)
 
     def check_writable(self) -> None:
         """Check that the store can be written or created, without changing anything.
@@ -261,21 +290,21 @@ class CertificateStore:
         """
         self._change_phase("new-leaves", Trust.retired)
 
-    def write_leaf(self, name: str, leaf: Leaf) -> None:
-        """Write a member's certificate and key.
+    def write_leaf(self, name: str, leaf: Leaf, replaces: Collection[str] = ()) -> None:
+        """Write a member's certificate and key, with the fingerprints of the hosts' certificates that it replaces.
 
         Raises:
             PkiError: the name is not a valid file name, or the files cannot be written.
         """
-        self._write(self._members, name, leaf)
+        self._write(self._members, name, leaf, replaces)
 
-    def write_apiserver(self, name: str, leaf: Leaf) -> None:
-        """Write the client certificate and key for the API server on a member's host.
+    def write_apiserver(self, name: str, leaf: Leaf, replaces: Collection[str] = ()) -> None:
+        """Like `write_leaf`, for the client certificate of the API server on a member's host.
 
         Raises:
             PkiError: the host's name is not a valid file name, or the files cannot be written.
         """
-        self._write(self._apiservers, name, leaf)
+        self._write(self._apiservers, name, leaf, replaces)
 
     def write_client(self, leaf: Leaf) -> None:
         """Write the controller's certificate and key.
@@ -285,15 +314,15 @@ class CertificateStore:
         """
         self._write(self.directory, "client", leaf)
 
-    def _write(self, folder: Path, name: str, leaf: Leaf) -> None:
-        if not re.fullmatch(_MEMBER_NAME, name):
+    def _write(self, folder: Path, name: str, leaf: Leaf, replaces: Collection[str] = ()) -> None:
+        if not re.fullmatch(MEMBER_NAME, name):
             remedy = "use up to 128 letters, digits, '.', '_' and '-', without '-key' at the end"
             raise PkiError(f"member '{name}'", found="its certificate file cannot have this name", remedy=remedy)
         with _WRITE_LOCK, private_files.lock_for_writing(self.directory, self._members, folder):
-            _write_pair(folder, name, leaf.certificate_pem, leaf.key_pem)
+            write_pair(folder, name, leaf.certificate_pem, leaf.key_pem, replaces)
 
     def _write_ca(self, folder: Path, authority: Authority) -> None:
-        _write_pair(folder, "ca", authority.pem, keys.dump_key(authority.key, self._passphrase()))
+        write_pair(folder, "ca", authority.pem, keys.dump_key(authority.key, self._passphrase()))
 
     def _change_phase(self, phase: trusts.Phase, change: Callable[[Trust], Trust]) -> None:
         with private_files.lock_for_writing(self.directory, self._members):
@@ -310,7 +339,7 @@ class CertificateStore:
     def _write_trust(self, trust: Trust) -> None:
         """Write the trust file, and the bundle that must exist whenever that file lists two CAs."""
         if len(trust.trusted) > 1:
-            pems = [_read_certificates(self._ca_path(name)) or b"" for name in trust.trusted]
+            pems = [read_certificates(self._ca_path(name)) or b"" for name in trust.trusted]
             private_files.write_private_file(self.directory / BUNDLE, b"".join(pems))
         private_files.write_private_file(self.directory / TRUST, trusts.dump_trust(trust))
         if len(trust.trusted) == 1:
@@ -323,8 +352,8 @@ class CertificateStore:
         return next((path for path in paths if path.is_file()), paths[0])
 
     def _read_ca(self) -> Pair:
-        certificate = self._read_either(CA_CERTIFICATES, _read_certificates)
-        key = self._read_either(CA_KEYS, _read_key)
+        certificate = self._read_either(CA_CERTIFICATES, read_certificates)
+        key = self._read_either(CA_KEYS, read_key)
         if certificate is not None or key is None:
             return Pair(certificate, key)
         # An interrupted run may have left the key of a CA that it was about to write. That CA has signed nothing yet.
@@ -347,53 +376,15 @@ class CertificateStore:
         return second if first is None else first
 
 
-def _pair_paths(folder: Path, name: str) -> tuple[Path, Path]:
-    return folder / f"{name}.pem", folder / f"{name}-key.pem"
-
-
-def _write_pair(folder: Path, name: str, certificate: bytes, key: bytes) -> None:
-    """Replace a certificate and its key.
-
-    The key is replaced first. If the run is interrupted in between, the key does not match its certificate. The next
-    run detects and repairs this. A certificate in use never loses its key.
-    """
-    certificate_path, key_path = _pair_paths(folder, name)
-    private_files.write_private_files((key_path, key), (certificate_path, certificate))
-
-
-def _read_certificates(path: Path) -> bytes | None:
-    """Return a file's certificates as PEM: None if the file is missing, empty if a certificate is unreadable.
-
-    Other content is omitted: `openssl pkcs12 -nodes` also writes the CA's key into the file.
-    """
-    if (content := private_files.read_private_file(path)) is None:
-        return None
-    text = pem.to_pem(content, path)
-    try:
-        return certificates.only_certificates(text)
-    except PkiError:
-        return b""
-
-
-def _read_key(path: Path) -> bytes | None:
-    """Return only the private key in a file, or None if there is no file."""
-    content = private_files.read_private_file(path, secret=True)
-    return None if content is None else keys.first_key(pem.to_pem(content, path))
-
-
-def _read_pair(folder: Path, name: str) -> Pair:
-    certificate, key = _pair_paths(folder, name)
-    return Pair(_read_certificates(certificate), _read_key(key))
-
-
-def _read_pairs(folder: Path) -> dict[str, Pair]:
-    """Read every certificate and its key in a folder, by name."""
-    stems = {path.stem.removesuffix("-key") for path in folder.glob("*.pem")}
-    return {stem: _read_pair(folder, stem) for stem in sorted(stems) if re.fullmatch(_MEMBER_NAME, stem)}
-
-
 def store_of(cluster: Cluster) -> CertificateStore:
     """Return a cluster's certificate store on the controller."""
     settings = cluster.members[0].settings
     needs_root = settings.etcd_preset == "cfssl"
-    return CertificateStore(Path(settings.generate_certs_dir), lambda: ca_passphrase(settings), needs_root=needs_root)
+    folder = Path(settings.generate_certs_dir)
+    return CertificateStore(folder, lambda: ca_passphrase(settings), needs_root=needs_root, shared=shared_path(cluster))
+
+
+def shared_path(cluster: Cluster) -> Path | None:
+    """Return the file in which a team shares a cluster's CAs; None if the workspace does not share them."""
+    folder = cluster.members[0].settings.etcd_shared_ca_dir
+    return Path(folder, f"{cluster.name}.json") if folder else None

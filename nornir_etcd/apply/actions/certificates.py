@@ -6,9 +6,10 @@ from functools import partial
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.actions.work import StepWork, carries_out
-from nornir_etcd.apply.certificates import expired_ca, issue
+from nornir_etcd.apply.certificates import expired_ca, issue, shared
 from nornir_etcd.apply.certificates.place import place_files
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.certificates.sharing import Sharing
 from nornir_etcd.plan.desired import Renewal
 from nornir_etcd.signers.store import store_of
 
@@ -46,7 +47,7 @@ def _add_ca(work: StepWork) -> None:
     Action.SWITCH_SIGNER,
     needs="every member answers and runs with both CAs; every client trusts both",
     proof="the folder names the CA that signs",
-    undo="name the former CA as the one that signs in trust.json, and run `nornir-etcd deploy`",
+    undo="until a host has a certificate of the new CA, name the former CA as the one that signs in trust.json",
 )
 def _switch_signer(work: StepWork) -> None:
     """Continue a CA rotation: sign all further certificates with the new CA."""
@@ -57,7 +58,7 @@ def _switch_signer(work: StepWork) -> None:
     Action.RETIRE_CA,
     needs="every member serves a certificate of the new CA; every client has one",
     proof="the folder names the CAs that are trusted",
-    undo="name both CAs as trusted in trust.json, and run `nornir-etcd deploy`",
+    undo="until a host has dropped the former CA, name both CAs as trusted in trust.json",
 )
 def _retire_ca(work: StepWork) -> None:
     """End a CA rotation: the old CA is no longer trusted. Its files stay."""
@@ -73,6 +74,29 @@ def _retire_ca(work: StepWork) -> None:
 def _renew_ca(work: StepWork) -> None:
     """Give an expired CA a new certificate with the same name and key, in the controller's folder."""
     expired_ca.renew_ca(work.cluster, work.observation)
+
+
+@carries_out(
+    Action.IMPORT_CAS,
+    needs="the team's shared file has newer CAs than the controller, and this machine can decrypt their keys",
+    proof="the CAs are read again when the next steps are planned",
+    undo="move the files back from the folder former-TIME in the controller's folder",
+)
+def _import_cas(work: StepWork) -> None:
+    """Put the CAs of the team's shared file into the controller's folder."""
+    note = shared.import_cas(work.cluster, work.desired.get(Sharing))
+    work.outcome.notes = (note,) if note else ()
+
+
+@carries_out(
+    Action.EXPORT_CAS,
+    needs="the controller has the newest CAs",
+    proof="the file is written whole",
+    undo="restore the file from Git",
+)
+def _export_cas(work: StepWork) -> None:
+    """Write the controller's CAs into the team's shared file, with their keys encrypted for backup.pub."""
+    shared.export_cas(work.cluster, work.desired.get(Sharing))
 
 
 @carries_out(
@@ -121,14 +145,16 @@ def _issue_certificate(task: Task, work: StepWork) -> Result:
 @_issues(Action.ISSUE_APISERVER)
 def _issue_apiserver(task: Task, work: StepWork) -> Result:
     """Issue the client certificate of the host's API server."""
-    return issue.issue_apiserver(task, work.cluster, renewal=work.desired.get(Renewal, default=Renewal()))
+    return issue.issue_apiserver(
+        task, work.cluster, work.observation, renewal=work.desired.get(Renewal, default=Renewal())
+    )
 
 
 _places_files = partial(
     carries_out,
     needs="the host has no other CA",
     proof="the files are read again and are those of the controller's folder; a member that runs serves them",
-    undo="place the former files again; etcd reads leaf files at every handshake",
+    undo="renew the certificate again; etcd reads leaf files at every handshake",
 )
 
 

@@ -17,7 +17,7 @@ from nornir_etcd.apply.data.unpacked import UnpackedData
 from nornir_etcd.apply.deployment.await_member import await_member
 from nornir_etcd.apply.kubeadm_config import update_kubeadm_encryption
 from nornir_etcd.apply.members.keep_urls import keep_urls
-from nornir_etcd.etcd_client.route import disconnect
+from nornir_etcd.etcd_client.route import use_own_files
 from nornir_etcd.exceptions import CommandFailed, CommandMissing, StepFailed, one_line
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.paths import layout
@@ -97,7 +97,7 @@ def _adopt_ca(task: Task, work: StepWork) -> Result:
     adopted = adopt_ca(task, work.cluster, work.member, copies_key=had_key)
     work.outcome.notes = tuple(filter(None, [adopted.result]))
     for host in work.hosts.values():
-        disconnect(host)
+        use_own_files(host, work.cluster.member(host.name))
     return adopted
 
 

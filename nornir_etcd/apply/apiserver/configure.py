@@ -5,6 +5,7 @@ from collections.abc import Collection, Sequence
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.apiserver.pod import ApiServerPod, read_pod, replace_manifest
+from nornir_etcd.apply.installed import certificates_for, installed_key
 from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS, member_state, write_to_host
 from nornir_etcd.deployment.files.pod_edit import edited_manifest
 from nornir_etcd.deployment.modes.static_pod import TRUSTED_CA
@@ -19,7 +20,6 @@ from nornir_etcd.pki.store_content import Pair
 from nornir_etcd.plan.apiserver.certificates import apiserver_file_differences, client_files, obstacles
 from nornir_etcd.plan.apiserver.endpoints import FLAG, manifest_with_endpoints, stale_client
 from nornir_etcd.plan.apiserver.owners import endpoint_owners
-from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.push import WriteFile
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.unknown import Unknown
@@ -45,12 +45,17 @@ def place_apiserver_files(
         RemoteError: the host could not be read or changed.
     """
     member = member_state(task, cluster, observation)
-    store = store_of(cluster).read()
+    store = certificates_for(member, cluster, observation)
     certificate, key, _ = store.placeable(store.apiservers, member.name)
-    pair = Pair(certificate, key)
+    pair = Pair(certificate, key, is_installed=key is None)
     differences = apiserver_file_differences(member.paths, pair, member.host)
     if differences and not task.is_dry_run(dry_run):
-        write_to_host(task, [WriteFile(*file) for file in client_files(member.paths, pair) if file[0] in differences])
+        files = [
+            WriteFile(path, content or installed_key(task, member, path), mode)
+            for path, content, mode in client_files(member.paths, pair)
+            if path in differences
+        ]
+        write_to_host(task, files)
     diff = "".join(f"{path} {difference}\n" for path, difference in differences.items())
     return Result(task.host, changed=bool(differences), diff=diff)
 

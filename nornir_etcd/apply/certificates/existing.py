@@ -73,7 +73,7 @@ def renew_existing(
                 authority = store.authority(now=now, name=certificate.signer(content))
                 leaf = renewed_leaf(certificate, authority, now, new_keys.get(certificate.key_file))
                 new_keys[certificate.key_file] = load_key(leaf.key_pem, test_primes=False)
-                store.write_leaf(certificate.name, leaf)
+                store.write_leaf(certificate.name, leaf, certificate.fingerprints)
     return Result(task.host, changed=bool(diff), diff=diff)
 
 

@@ -5,6 +5,8 @@ from datetime import datetime, timezone
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.certificates.existing import renew_existing
+from nornir_etcd.apply.installed import certificates_for
+from nornir_etcd.apply.task_host import member_state
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import layout
@@ -14,6 +16,7 @@ from nornir_etcd.pki.leaf import Leaf, LeafRequest
 from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.plan.apiserver import certificates
 from nornir_etcd.plan.certificates.choice import makes_intermediate
+from nornir_etcd.plan.certificates.installed import installed_fingerprints
 from nornir_etcd.plan.certificates.issue import (
     apiserver_renewal_reason,
     controller_request,
@@ -73,12 +76,20 @@ def make_etcd_ca(cluster: Cluster) -> None:
     store.add_authority(name, ca)
 
 
-def issue_apiserver(task: Task, cluster: Cluster, *, renewal: Renewal = AS_DUE, dry_run: bool | None = None) -> Result:
+def issue_apiserver(
+    task: Task,
+    cluster: Cluster,
+    observation: ClusterObservation | None = None,
+    *,
+    renewal: Renewal = AS_DUE,
+    dry_run: bool | None = None,
+) -> Result:
     """Issue the client certificate of the host's API server if it is due. Does not change the host.
 
     Args:
         task: the Nornir task.
         cluster: the host's cluster.
+        observation: known state of the hosts; the host is read again if not given.
         renewal: which certificates to renew early.
         dry_run: overrides Nornir's setting.
 
@@ -87,12 +98,14 @@ def issue_apiserver(task: Task, cluster: Cluster, *, renewal: Renewal = AS_DUE, 
 
     Raises:
         PkiError: the certificate cannot be issued, or the folder cannot be written.
+        RemoteError: the host could not be read.
     """
-    store = store_of(cluster)
-    member = cluster.member(task.host.name)
-    reason = apiserver_renewal_reason(member, store.read(), _now(), renewal)
+    member = member_state(task, cluster, observation)
+    reason = apiserver_renewal_reason(member, certificates_for(member, cluster, observation), _now(), renewal)
     if reason and not task.is_dry_run(dry_run):
-        store.write_apiserver(member.name, _sign(cluster, certificates.client_certificate_request(member)))
+        leaf = _sign(cluster, certificates.client_certificate_request(member))
+        replaced = installed_fingerprints(member, member.paths.apiserver_certificate)
+        store_of(cluster).write_apiserver(member.name, leaf, replaced)
     return _issue_result(task, member.name, reason)
 
 
@@ -109,7 +122,8 @@ def issue_certificate(
     Args:
         task: the Nornir task.
         cluster: the host's cluster.
-        observation: known state of the hosts. Only a cluster that another tool built requires it.
+        observation: known state of the hosts; the host is read again if not given. A cluster that another
+            tool built requires it.
         renewal: which certificates to renew early.
         dry_run: overrides Nornir's setting.
 
@@ -118,14 +132,15 @@ def issue_certificate(
 
     Raises:
         PkiError: the certificate cannot be issued, or the folder cannot be written.
+        RemoteError: the host could not be read.
     """
     if not cluster.managed:
         return renew_existing(task, cluster, observation, renewal, dry_run=dry_run)
-    store = store_of(cluster)
-    member = cluster.member(task.host.name)
-    reason = member_renewal_reason(member, store.read(), _now(), renewal)
+    member = member_state(task, cluster, observation)
+    reason = member_renewal_reason(member, certificates_for(member, cluster, observation), _now(), renewal)
     if reason and not task.is_dry_run(dry_run):
-        store.write_leaf(member.name, _sign(cluster, leaf_request(member)))
+        leaf = _sign(cluster, leaf_request(member))
+        store_of(cluster).write_leaf(member.name, leaf, installed_fingerprints(member, member.paths.certificate))
     return _issue_result(task, member.name, reason)
 
 

@@ -6,6 +6,7 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.certificates.existing import place_renewed
 from nornir_etcd.apply.certificates.served import await_served
+from nornir_etcd.apply.installed import certificates_for, installed_key
 from nornir_etcd.apply.task_host import member_state, write_to_host
 from nornir_etcd.etcd.urls import PEER_PORT
 from nornir_etcd.exceptions import PkiError
@@ -20,7 +21,6 @@ from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.certificates.choice import general_ca
 from nornir_etcd.plan.certificates.issue import ca_file_without_key, certificate_differences, leaf_request
 from nornir_etcd.plan.deployment.ansible_role import is_deployed_by_role
-from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.push import MakeDirectory, MakeLink, MakeUser, PushItem, SwitchDirectory, WriteFile
 
 
@@ -34,7 +34,8 @@ def place_files(
 ) -> Result:
     """Copy the host's certificate, key and CA to it if they differ. One atomic switch replaces all of them.
 
-    In a cluster that another tool built, the files keep their paths, and `observation` is required.
+    A certificate that another copy of the workspace has installed stays. In a cluster that another tool built, the
+    files keep their paths, and `observation` is required.
 
     Args:
         task: the Nornir task.
@@ -53,8 +54,8 @@ def place_files(
     """
     if not cluster.managed:
         return place_renewed(task, cluster, observation, first_start=first_start, dry_run=dry_run)
-    store = store_of(cluster).read()
     member = member_state(task, cluster, observation)
+    store = certificates_for(member, cluster, observation)
     differences = certificate_differences(member, store)
     if observation is None and (member.has_data or member.is_prepared):  # No plan has decided that it is new.
         first_start = False
@@ -62,7 +63,7 @@ def place_files(
         differences.append(f"{member.paths.guard} is to be prepared")
     if differences and not task.is_dry_run(dry_run):
         paths = member.paths
-        items = _certificate_files(member, store)
+        items = _certificate_files(task, member, store)
         if first_start:
             items += [MakeDirectory(path, DIRECTORY_MODE, paths.user) for path in (paths.data, paths.guard)]
         write_to_host(task, items)
@@ -79,17 +80,27 @@ def _has_expired(certificate: bytes, now: datetime) -> bool:
         return False
 
 
-def _certificate_files(member: MemberState, store: StoreContent) -> list[PushItem]:
+def _certificate_files(task: Task, member: MemberState, store: StoreContent) -> list[PushItem]:
     paths = member.paths
     owner = member.key_owner
     certificate, key, trusted = store.placeable(store.leaves, member.name)
+    is_installed = key is None
+    key = key or installed_key(task, member, paths.key)
     now = datetime.now(tz=timezone.utc)
     issuers = b"".join(store.split_ca(name)[1] for name in store.trust.trusted)
     request = leaf_request(member)
     if problems := certificate_faults(
-        certificate, key, trusted_pem=trusted, request=request, now=now, issuers_pem=issuers
+        certificate,
+        key,
+        trusted_pem=trusted,
+        request=request,
+        now=now,
+        issuers_pem=issuers,
+        needs_root=not store.is_borrowed,
     ):
         command = "`nornir-etcd certs renew`" if _has_expired(certificate, now) else "`nornir-etcd certs`"
+        if is_installed:  # The plan has not seen the fault, because the host cannot check its own key.
+            command = f"`nornir-etcd certs renew --force --hosts {member.name}`"
         raise PkiError(
             f"{store.directory}: peers and clients would refuse the certificate",
             host=member.name,

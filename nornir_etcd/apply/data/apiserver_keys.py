@@ -4,7 +4,6 @@ from collections.abc import Collection, Mapping
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.data.host_files import read_files
 from nornir_etcd.apply.task_host import write_to_host
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster
@@ -12,6 +11,7 @@ from nornir_etcd.model.key_files import KeyFiles, SavedKeys
 from nornir_etcd.model.paths import KEY_MODE, layout
 from nornir_etcd.plan.data.key_additions import KeyAdditions, edited_files
 from nornir_etcd.ssh.push import RewriteFile, WriteFile
+from nornir_etcd.ssh.read_files import read_files
 from nornir_etcd.util.shell_scripts import shell_call
 
 

@@ -2,7 +2,7 @@
 
 import posixpath
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import NamedTuple
 
 from nornir.core.configuration import Config
@@ -18,9 +18,7 @@ from nornir_etcd.pki import trust as trusts
 from nornir_etcd.pki.store_content import CA_CERTIFICATES, CA_KEYS
 from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.signers.store import TRUST, store_of
-from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.timeout import add_timeout_remedy
-from nornir_etcd.util.shell_scripts import load_scripts, shell_call
+from nornir_etcd.ssh.read_files import read_files
 from nornir_etcd.util.threads import ThreadPool
 
 # These are the file names that cfssl and kubeadm use in the folder of the CAs
@@ -136,19 +134,3 @@ def _read_host(host: Host, config: Config, member: Member) -> tuple[dict[str, tu
         problem = f"{config_path or server.encryption_config} does not exist"
         return files, [f"{member.name}: the backup lacks the API server's encryption keys: {problem}"]
     return files, []
-
-
-def read_files(host: Host, config: Config, paths: Sequence[str], timeout: float) -> dict[str, tuple[int, bytes]]:
-    """Return mode and content of each file that exists, by path."""
-    functions = load_scripts("ssh/failing.sh", "apply/data/host_files.sh", work="backup")
-    script = "\n".join((functions, *(shell_call("show", path) for path in paths)))
-    with add_timeout_remedy():
-        output = run_script(host, config, script, deadline=timeout, purpose="read the host's files").stdout
-    parts = re.split(rb"^file ([0-7]+) (.+)\n", output, flags=re.MULTILINE)[1:]
-    # Paths become names in the archive. With a path that was not requested, a host could forge another host's file.
-    requested = {path.encode() for path in paths}
-    return {
-        path.decode(): (int(mode, 8), bytes.fromhex(text.decode()))
-        for mode, path, text in zip(parts[::3], parts[1::3], parts[2::3], strict=True)
-        if path in requested
-    }

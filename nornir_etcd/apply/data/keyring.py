@@ -1,7 +1,7 @@
 """Finds the keys that encrypt and decrypt the key archive of a backup: the workspace's key and the SSH login keys."""
 
 import os
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -43,7 +43,7 @@ def find_recipients(nr: Nornir, cluster: Cluster) -> Recipients:
     workspace = workspace_folder(nr.inventory.defaults.data)
     keys: list[str] = []
     problems = []
-    for name, read in ((PUBLIC_KEYS, _read_recipients_file), (PRIVATE_KEY, encryption.public_keys_in)):
+    for name, read in ((PUBLIC_KEYS, read_recipients_file), (PRIVATE_KEY, encryption.public_keys_in)):
         try:
             keys += read(workspace / name) if os.path.lexists(workspace / name) else ()
         except NornirEtcdError as error:  # noqa: PERF203 - two files
@@ -62,7 +62,13 @@ def find_identities(nr: Nornir, cluster: Cluster, manifest: BackupManifest) -> M
     """
     if manifest.key_archive is None:
         return []
-    recipients = manifest.key_archive.recipients
+    identities = identities_for(nr, cluster, manifest.key_archive.recipients)
+    remedy = f"copy the {PRIVATE_KEY} that saved it here, or set {encryption.IDENTITY_SETTING} to that key"
+    return Unknown(f"{identities.reason}; {remedy}") if isinstance(identities, Unknown) else identities
+
+
+def identities_for(nr: Nornir, cluster: Cluster, recipients: Sequence[str]) -> Maybe[list[Any]]:
+    """Return this machine's private keys for some of these public keys; unknown if it has none."""
     errors = []
     for file in _key_files(nr, cluster):
         try:
@@ -73,8 +79,7 @@ def find_identities(nr: Nornir, cluster: Cluster, manifest: BackupManifest) -> M
         if matching := [keys[recipient] for recipient in recipients if recipient in keys]:
             return matching
     names = " or ".join(map(encryption.short_name, recipients))
-    remedy = f"copy the {PRIVATE_KEY} that saved it here, or set {encryption.IDENTITY_SETTING} to that key"
-    return Unknown("; ".join((f"this machine lacks the private key of {names}", *errors, remedy)))
+    return Unknown("; ".join((f"this machine lacks the private key of {names}", *errors)))
 
 
 def locked_text(identities: Unknown) -> str:
@@ -113,7 +118,8 @@ def _login_key(host: Host, config: Config) -> KeyFile | None:
     return KeyFile(Path(path).expanduser(), extras.get("passphrase") or options.password) if path else None
 
 
-def _read_recipients_file(path: Path) -> list[str]:
+def read_recipients_file(path: Path) -> list[str]:
+    """Return the public keys in a recipients file of age. It raises NornirEtcdError if the file is unusable."""
     lines = (line.strip() for line in textfile.read(path).splitlines())
     numbered = [(number, line) for number, line in enumerate(lines, 1) if line and not line.startswith("#")]
     if not numbered:

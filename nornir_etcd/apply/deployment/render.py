@@ -15,14 +15,12 @@ from nornir_etcd.model.uneditable import Uneditable
 from nornir_etcd.pki.store_content import StoreContent
 
 
-def render_definitions(  # noqa: PLR0913 - the cluster, and all that its definitions depend on
+def render_definitions(
     nr: Nornir,
     cluster: Cluster,
     templates: Mapping[str, str],
     store: StoreContent,
     observation: ClusterObservation,
-    *,
-    trusting_hosts: bool = False,
 ) -> tuple[dict[str, str], dict[str, Fault]]:
     """Return two dictionaries by host: the expected definitions, and the faults that make a definition uneditable.
 
@@ -34,7 +32,6 @@ def render_definitions(  # noqa: PLR0913 - the cluster, and all that its definit
         templates: the text of each deploy mode's template (`workspace.templates`).
         store: the controller's certificates, including the CAs that members trust.
         observation: the hosts' known state.
-        trusting_hosts: if the controller has no CA, for example because it only verifies, use the CA on each host.
 
     Raises:
         InventoryError: a template is invalid, or lacks a safeguard.
@@ -43,10 +40,10 @@ def render_definitions(  # noqa: PLR0913 - the cluster, and all that its definit
     definitions = {}
     uneditable = {}
     for member in members:
-        ca = member.host.texts.get(member.paths.trusted_ca, "") if trusting_hosts else ""
-        trusted = store.trusted or ca.encode() or None
         try:
-            definition = render_definition(nr, member, cluster, templates=templates, trusted=trusted, members=members)
+            definition = render_definition(
+                nr, member, cluster, templates=templates, trusted=store.trusted, members=members
+            )
         except Uneditable as error:
             definition = member.definition or ""
             uneditable[member.name] = error.fault

@@ -7,6 +7,7 @@ from nornir.core.task import Result, Task
 from nornir_etcd.apply.deployment.await_member import await_member, not_started_error
 from nornir_etcd.apply.deployment.render import render_definition
 from nornir_etcd.apply.deployment.take_out import next_manifest_path, restart_taken_out
+from nornir_etcd.apply.installed import certificates_for
 from nornir_etcd.apply.task_host import member_state, poll_until_ok, refuse_read_only, write_to_host
 from nornir_etcd.deployment.modes import ChangeableMode
 from nornir_etcd.etcd_client.route import reset_connection
@@ -156,7 +157,7 @@ def render_without_plan(
         member,
         cluster,
         templates=templates(workspace_folder(task.host.defaults.data)),
-        trusted=store_of(cluster).read().trusted,
+        trusted=certificates_for(member, cluster, observation).trusted,
         first_start=first_start,
         members=members,
     )

@@ -1,5 +1,6 @@
 """Checks the CAs that members trust: their lifetime, whether all members agree, and who else uses them."""
 
+from collections.abc import Iterator
 from dataclasses import replace
 from datetime import datetime
 from functools import partial
@@ -210,7 +211,7 @@ def _check_rotation(check: Check) -> Finding:
     """
     authority = check.facts.authority
     if authority is None:
-        return pem.not_on_controller(check, "CA, so it is not known whether a rotation is running")
+        return check.unknown("neither the controller nor a host shows a CA")
     check = check.showing(phase=authority.phase, signer=authority.signer, trusted=", ".join(authority.trusted))
     for unfinished in check.facts.unfinished:
         if unfinished.work == "rotation":
@@ -218,6 +219,21 @@ def _check_rotation(check: Check) -> Finding:
     for member in check.state.members:
         check.maybe(_trusted_fingerprints(member, check.state))
     return check.ok("no rotation of the CA is running")
+
+
+@check.cluster("ca.outdated", HOST, "warning", only=managed)
+def _check_outdated(check: Check) -> Iterator[Finding]:
+    """Does this copy of the workspace have the CAs that the hosts use, if it has any?
+
+    An outdated copy still reads the cluster and saves backups, with a certificate from the hosts. It changes nothing.
+
+    Cause: The CA was rotated or replaced from another copy, or the inventory names the hosts of another cluster.
+
+    Remedy: With `etcd_shared_ca_dir`, run `git pull` and `nornir-etcd certs`. Otherwise fetch the folder of the
+    certificates from that other copy.
+    """
+    if outdated := check.facts.outdated:
+        yield check.warning(outdated.problem, outdated.remedy)
 
 
 def _trusted_fingerprints(member: MemberState, state: ClusterState) -> Maybe[frozenset[str]]:

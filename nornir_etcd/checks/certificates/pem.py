@@ -18,8 +18,6 @@ if TYPE_CHECKING:
     from nornir_etcd.checks.kinds import Check, Finding, MemberState
 
 T = TypeVar("T")
-CONTROLLER_FOLDER = "controller_folder"
-"""The evidence key that marks a finding about a file that is missing in the controller's certificate folder."""
 
 
 class MemberCertificate(NamedTuple):
@@ -90,13 +88,6 @@ def parse_pem(pem: Maybe[bytes], parse: Callable[[bytes], T], place: str) -> May
         return parse(pem)
     except PkiError as error:
         return Unknown(f"{place}: {error}")
-
-
-def not_on_controller(check: Check, missing: str) -> Finding:
-    """Return the unknown finding for a certificate or CA that is missing in the controller's certificate folder."""
-    folder = check.state.members[0].settings.generate_certs_dir
-    remedy = "run `nornir-etcd verify` on the machine that has it, or copy that folder here"
-    return check.unknown(f"{folder} holds no {missing}", remedy, **{CONTROLLER_FOLDER: folder})
 
 
 def evaluate_lifetime(check: Check, info: CertificateInfo, name: str, days: tuple[int, int], remedy: str) -> Finding:

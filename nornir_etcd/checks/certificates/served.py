@@ -44,12 +44,11 @@ def _needs_client_certificate(facts: ClusterFacts, _cluster: str) -> bool:
 
 @check.member("cert.placed", HOST, "critical", only=managed)
 def _check_placed(check: Check, member: MemberState) -> Finding:
-    """Does the host have the certificate that the controller issued?
+    """Does the host have a certificate, and the renewed one if this copy of the workspace has issued one?
 
-    Severity: critical if the host has no certificate; warning if it has another one; unknown if the controller's folder
-    has none for this member.
+    Severity: critical if the host has no certificate; warning if a renewed one is not installed.
 
-    Cause: A renewal was interrupted or made from another copy of the workspace, or the file was replaced on the host.
+    Cause: A renewal was interrupted, or a file was removed or damaged on the host.
 
     Remedy: Run `nornir-etcd certs`, which installs the issued certificate. If the certificate is still that of the
     Ansible role, run `nornir-etcd deploy`.
@@ -57,14 +56,12 @@ def _check_placed(check: Check, member: MemberState) -> Finding:
     issued_pem = check.facts.issued.get(member.name)
     if issued_pem is None and is_deployed_by_role(member):
         return check.warning("the certificate on the host is the one that the Ansible role placed", DEPLOY)
-    if issued_pem is None:
-        return pem.not_on_controller(check, "certificate of this member")
     leaf = pem.certificate_on_disk(member, "client")
     path = certificate_path(member, "client")
     if isinstance(leaf, Unknown) and (path in member.host.texts or member.host.lacks(path)):
         return check.critical(f"the host has no certificate: {leaf.reason}", PLACE)
-    issued = check.require(pem.parse_pem(issued_pem, describe, "the issued certificate"))
     disk = check.require(leaf).info
+    issued = check.require(pem.parse_pem(issued_pem, describe, "the issued certificate")) if issued_pem else disk
     if issued.fingerprint == disk.fingerprint:
         return check.ok("the certificate on the host is the one issued", serial=disk.serial)
     check = check.showing(issued=issued.serial, on_disk=disk.serial)
@@ -230,6 +227,8 @@ def _check_controller(check: Check) -> Finding:
     Remedy: Run `nornir-etcd certs renew`. If you passed the certificate with `--cert`, renew it with the tool that
     issued it.
     """
+    if check.facts.borrowed:
+        return check.ok(f"the controller uses the certificate {check.facts.borrowed}")
     if check.facts.client is None:
         return check.unknown("the controller has no client certificate for etcd")
     info = check.require(pem.parse_pem(check.facts.client, describe, "the controller's client certificate"))

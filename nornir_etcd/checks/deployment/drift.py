@@ -249,8 +249,7 @@ def _check_modes(check: Check, member: MemberState) -> Finding:
         report = check.warning
         if any(path in wrong and present[path].open_bits for path in paths.keys):
             report = check.critical
-            folder = member.settings.generate_certs_dir
-            reissue = f"move {member.name}'s certificate and key out of {folder} and run `nornir-etcd certs`"
+            reissue = f"run `nornir-etcd certs renew --force --hosts {member.name}`"
             replace = reissue if check.state.cluster.managed else "have a new certificate and key issued"
             remedy = f"{remedy}; if other people had access to the host, {replace}"
         return report("; ".join(f"{path} has {fault}" for path, fault in wrong.items()), remedy, **wrong)

@@ -146,7 +146,7 @@ def _check_mesh(check: Check, member: MemberState) -> Iterator[Finding]:
     elif doubtful:
         yield unknown_peers(check, doubtful)
     else:
-        yield check.ok(f"reaches {', '.join(states)}, and is accepted there")
+        yield check.ok(f"reaches {', '.join(states)}")
 
 
 def _rejection_remedy(check: Check, member: MemberState) -> str:

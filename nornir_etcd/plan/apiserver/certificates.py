@@ -136,10 +136,10 @@ def path_difference(host: HostObservation, path: str, content: bytes | None, mod
     return f"has mode {file.mode:04o}, expected {mode:04o}" if file.mode != mode else ""
 
 
-def client_files(paths: Layout, pair: Pair) -> list[tuple[str, bytes, int]]:
-    """Return path, content and mode of the API server's key and certificate, if the pair has them."""
+def client_files(paths: Layout, pair: Pair) -> list[tuple[str, bytes | None, int]]:
+    """Return path, content and mode of the API server's key and certificate. A key that stays has no content."""
     files = (
         (paths.apiserver_key, pair.key, KEY_MODE),
         (paths.apiserver_certificate, pair.certificate, CERTIFICATE_MODE),
     )
-    return [(path, content, mode) for path, content, mode in files if content is not None]
+    return [(path, content, mode) for path, content, mode in files if content is not None or pair.is_installed]

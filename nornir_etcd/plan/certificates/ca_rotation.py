@@ -35,6 +35,7 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.certificates import ApiServers, plan_apiserver_rotation
 from nornir_etcd.plan.certificates.choice import describe_next_ca
 from nornir_etcd.plan.certificates.clients import client_notes
+from nornir_etcd.plan.certificates.installed import how_to_get_ca
 from nornir_etcd.plan.quorum import HEALTHY_FIRST, runtime_refusal
 from nornir_etcd.plan.step import Plan, Step
 
@@ -89,6 +90,10 @@ def rotation_refusals(desired: DesiredState, state: ClusterState, store: StoreCo
     if not state.cluster.managed:
         why = f"another tool built this cluster (etcd_preset is '{settings.etcd_preset}'), so its CA is not rotated"
         yield Refusal("rotation.foreign", state.name, why, remedy=f"follow {MANUAL_ROTATION_URL}")
+        return
+    if store.is_borrowed:
+        why = f"{store.directory} does not have the CAs and their keys"
+        yield Refusal("ca.missing", state.name, why, remedy=how_to_get_ca(settings))
         return
     if settings.etcd_ca == "cluster":
         why = "etcd shares its CA with Kubernetes (etcd_ca is 'cluster'), and that CA is not replaced"

@@ -48,7 +48,7 @@ def describe_next_ca(settings: Settings, store: StoreContent) -> str:
 def first_cas(state: ClusterState, store: StoreContent, *, is_restored: bool) -> FirstCas:
     """Return the CAs that a cluster still lacks. A cluster that is in use gets its own CA only from a rotation."""
     settings = state.members[0].settings
-    if store.trust.signer != CLUSTER:
+    if store.trust.signer != CLUSTER or store.is_borrowed:
         return FirstCas((), uses_cluster_ca=False)
     is_missing = store.ca.certificate is None
     cluster_ca = Step("", Action.MAKE_CA, f"{settings.generate_certs_dir} has no CA, and no host has one")

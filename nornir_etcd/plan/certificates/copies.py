@@ -31,7 +31,7 @@ from nornir_etcd.plan.certificates.judgement import (
 )
 
 if TYPE_CHECKING:
-    from nornir_etcd.pki.store_content import StoreContent
+    from nornir_etcd.pki.store_content import Pair, StoreContent
 
 KUBESPRAY_FILE_PATTERN = r"(?:admin|member|node)-(.+)"
 """The pattern of kubespray's certificate file names, without extension (roles/etcd/templates/make-ssl-etcd.sh.j2)."""
@@ -93,10 +93,17 @@ def _certificate_from_copies(
     signed = [copy for copy in copies if _signing_ca(copy)] or [copy for copy in copies if copy.info]
     newest = max(signed, key=lambda copy: describe(copy.pem).not_before, default=copies[0])
     ca = _signing_ca(newest) or _expected_ca(newest, store)
-    pair = store.leaves.get(name)
-    certificate = ExistingCertificate(name, tuple(copies), newest, ca, store.trusted_with_issuers, pair)
+    certificate = ExistingCertificate(name, tuple(copies), newest, ca, store.trusted_with_issuers)
+    if (pair := store.leaves.get(name)) and not _is_superseded(pair, certificate):
+        certificate = certificate._replace(pair=pair)
     member = certificate.owner_copy.member
     return certificate._replace(replacements=lost_addresses(member) or _names_of_other(certificate, state))
+
+
+def _is_superseded(pair: Pair, certificate: ExistingCertificate) -> bool:
+    """Whether the hosts have got another certificate since this pair was issued. No new host may get it then."""
+    known = pair.replaces | ({describe(pair.certificate).fingerprint} if pair.certificate else set())
+    return bool(certificate.fingerprints) and known.isdisjoint(certificate.fingerprints)
 
 
 def _names_of_other(certificate: ExistingCertificate, state: ClusterState) -> dict[str, str]:

@@ -203,7 +203,7 @@ def _client_renewal_reason(desired: DesiredState, state: ClusterState, store: St
     if store.ca.certificate is None or store.ca.key is None:
         return None  # The controller uses a copy of another client's certificate.
     if store.client.certificate is None or store.client.key is None:
-        return "missing"
+        return "missing" if store.can_sign else None  # Without the passphrase, it borrows one from a host.
     if not signing_ca(store.client.certificate, store.ca.certificate):
         return "another CA has signed it"
     info = describe(store.client.certificate)

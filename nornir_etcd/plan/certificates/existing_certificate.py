@@ -12,12 +12,11 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.own_urls import addresses_in, listed_url_flags, own_url_flags
 from nornir_etcd.model.paths import key_beside
 from nornir_etcd.model.sibling import replace_words
-from nornir_etcd.pki.authority import BACKDATE
 from nornir_etcd.pki.certificate import CertificateInfo, describe, trust_anchors
 from nornir_etcd.pki.expired_ca import cas_in, is_same_ca
 from nornir_etcd.pki.flaws import Flaw, Needs
 from nornir_etcd.pki.leaf import LeafRequest, expiry
-from nornir_etcd.pki.reissue import issued_at, valid_days
+from nornir_etcd.pki.reissue import valid_days
 from nornir_etcd.pki.renewal import FORCED_REASON, append_lifetime_warning, renewal_reason_by_date
 from nornir_etcd.plan.certificates.judgement import (
     certificate_path,
@@ -172,7 +171,7 @@ class ExistingCertificate(NamedTuple):
     def stale_reason(self, copy: CertificateCopy) -> str:
         """Return why the controller's renewed certificate must replace a copy; empty if the copy can stay.
 
-        The newest certificate wins, so a later renewal by another tool is kept.
+        It only replaces what it was issued to replace, so a later renewal by another tool or copy is kept.
         """
         if self.pair is None or self.pair.certificate is None or self.pair.key is None:
             return ""
@@ -183,11 +182,13 @@ class ExistingCertificate(NamedTuple):
         if renewed.fingerprint == copy.info.fingerprint:
             is_its_key = key is None or key.sha256 in {"", hashlib.sha256(self.pair.key).hexdigest()}
             return "" if is_its_key else f"{copy.key} is not the key of its certificate"
-        # Other tools may not backdate their certificates.
-        is_newer = self._issued_at(renewed) + BACKDATE >= self._issued_at(copy.info)
-        is_newer = is_newer or 0 < copy.member.host.clock < copy.info.not_before.timestamp()  # Its date is wrong.
-        is_newer = is_newer and bool(trust_anchors(self.pair.certificate, self.ca))
-        return f"{copy.path} is older than the renewed one" if is_newer else ""
+        is_replaced = copy.info.fingerprint in self.pair.replaces and trust_anchors(self.pair.certificate, self.ca)
+        return f"{copy.path} is older than the renewed one" if is_replaced else ""
+
+    @property
+    def fingerprints(self) -> frozenset[str]:
+        """The fingerprints of the readable copies."""
+        return frozenset(copy.info.fingerprint for copy in self.copies if copy.info)
 
     def renewal_reason(self, now: datetime, renewal: Renewal = AS_DUE) -> str:
         """Return why the certificate must be renewed; empty if it can stay."""
@@ -231,7 +232,3 @@ class ExistingCertificate(NamedTuple):
             name for issuer in (*above, *cas_in([self.ca])) for name, ca in cas.items() if is_same_ca(ca, issuer)
         ]
         return min(fitting, key=lambda name: store.authorities[name].key is None, default="")
-
-    def _issued_at(self, info: CertificateInfo) -> datetime:
-        by_kubeadm = self.copies[0].member.settings.etcd_preset == "kubeadm"
-        return issued_at(info, describe(self.ca), by_kubeadm=by_kubeadm)

@@ -1,6 +1,6 @@
 """Plans which certificates to issue, and which hosts to copy them to."""
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from datetime import datetime
 from typing import NamedTuple
 
@@ -8,12 +8,10 @@ from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import HostObservation
-from nornir_etcd.model.paths import CA
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki import keys
-from nornir_etcd.pki.certificate import covers, describe, load_certificate, trust_anchors
-from nornir_etcd.pki.expired_ca import cas_in, newest_version
+from nornir_etcd.pki.certificate import covers, describe, load_certificate
 from nornir_etcd.pki.leaf import LeafRequest, client_request, member_request
 from nornir_etcd.pki.renewal import append_lifetime_warning, renewal_reason
 from nornir_etcd.pki.store_content import Pair, StoreContent
@@ -21,9 +19,9 @@ from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver import certificates
 from nornir_etcd.plan.apiserver.owners import parse_endpoint
-from nornir_etcd.plan.certificates.choice import FirstCas, first_cas, general_ca
+from nornir_etcd.plan.certificates.ca_refusals import borrowed_ca_refusal, ca_refusals
+from nornir_etcd.plan.certificates.choice import first_cas, general_ca
 from nornir_etcd.plan.certificates.existing import CertificatePlan, plan_existing
-from nornir_etcd.plan.deployment.ansible_role import is_deployed_by_role
 from nornir_etcd.plan.desired import AS_DUE, DesiredState, Renewal
 from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
@@ -39,28 +37,31 @@ class _Signer(NamedTuple):
     now: datetime
     renewal: Renewal
     issuers_pem: bytes = b""  # the CAs above etcd's intermediate CA
+    needs_root: bool = True  # False for the hosts' CAs, because a host need not have their root
 
     @classmethod
     def of(cls, store: StoreContent, now: datetime, renewal: Renewal) -> "_Signer":
         """Return the CA that signs in the controller's folder."""
         ca, issuers = store.split_ca(store.trust.signer)
-        return cls(None if store.ca.certificate is None else ca, now, renewal, issuers)
+        return cls(None if store.ca.certificate is None else ca, now, renewal, issuers, not store.is_borrowed)
 
     def renewal_reason(self, member: Member, pair: Pair | None, request: LeafRequest) -> str | None:
         """Return why a certificate must be renewed, or None if it can stay."""
-        certificate, key = (pair.certificate, pair.key) if pair else (None, None)
+        pair = pair or Pair()
         now = self.now
         days = self.renewal.days(member.settings)
         force = self.renewal.force
         reason = renewal_reason(
-            certificate,
-            key,
+            pair.certificate,
+            pair.key,
             ca_pem=self.ca_pem,
             request=request,
             now=now,
             renew_days=days,
             force=force,
             issuers_pem=self.issuers_pem,
+            needs_root=self.needs_root,
+            is_installed=pair.is_installed,
         )
         return (
             append_lifetime_warning(reason, describe(self.ca_pem), request, now=now)
@@ -107,14 +108,20 @@ def plan_certificates(  # noqa: PLR0913 - the state, and what else the plan does
     if not state.cluster.managed:
         return plan_existing(desired, state, store, required=required)
     new_cas = first_cas(state, store, is_restored=is_restored)
-    refusals = (*_ca_refusals(state, store, new_cas), *_address_refusals(state, desired.scope - moving))
+    refusals: tuple[Refusal, ...] = (
+        *ca_refusals(state, store, new_cas),
+        *_address_refusals(state, desired.scope - moving),
+    )
     issue = [] if refusals else list(new_cas.steps)
     place = list[Step]()
     clients = list[Step]()
     renewal = desired.get(Renewal, default=Renewal())
+    if not (required or new_cas.steps or store.can_sign):  # Only an expired certificate stops other work.
+        renewal = Renewal(within=0)
     signer = _Signer(None, desired.now, renewal) if new_cas.steps else _Signer.of(store, desired.now, renewal)
     has_own_ca = store.trust.signer != CLUSTER or any(step.action is Action.MAKE_ETCD_CA for step in new_cas.steps)
-    if reason := signer.renewal_reason(state.members[0], store.client, controller_request(state.cluster)):
+    reason = signer.renewal_reason(state.members[0], store.client, controller_request(state.cluster))
+    if reason and not _borrows_client(state, store):
         issue.append(Step("", Action.ISSUE_CLIENT, f"the controller's client certificate: {reason}"))
     for member in state.on(desired.scope):
         if reason := signer.renewal_reason(member, store.leaves.get(member.name), leaf_request(member)):
@@ -127,7 +134,14 @@ def plan_certificates(  # noqa: PLR0913 - the state, and what else the plan does
         ):
             issue.append(Step(member.name, Action.ISSUE_APISERVER, f"the API server's client certificate: {reason}"))
         clients += certificates.plan_apiserver_files(member, store, new=bool(reason))
+    refusals = refusals or tuple(filter(None, [borrowed_ca_refusal(state, store, issue)]))
     return CertificatePlan(tuple(issue), tuple(place), refusals, tuple(clients))
+
+
+def _borrows_client(state: ClusterState, store: StoreContent) -> bool:
+    """Whether the controller uses a host's certificate, because it has none and cannot sign one."""
+    is_deployed = any(member.host.has(member.paths.certificate) for member in state.members)
+    return is_deployed and store.client.certificate is None and bool(store.known) and not store.can_sign
 
 
 def _needs_apiserver_certificate(member: MemberState, *, has_own_ca: bool) -> bool:
@@ -216,60 +230,6 @@ def _wrong_links(links: Mapping[str, str], host: HostObservation) -> Iterator[st
             yield f"{path} is {present}, and must be a link to {target}"
 
 
-def _ca_refusals(state: ClusterState, store: StoreContent, new_cas: FirstCas) -> Iterator[Refusal]:
-    """Refuse to create or copy a CA if another one is in use, because kubelets and API servers may need it."""
-    settings = state.members[0].settings
-    if store.ca.certificate is None and store.leaves:
-        fault = f"{settings.generate_certs_dir} holds certificates, but not the CA that signed them"
-        remedy = "put its ca.pem and ca-key.pem back; only if nothing is deployed with them, move the folder aside"
-        yield Refusal("ca.missing", state.name, fault, remedy=remedy)
-    if settings.etcd_ca == "cluster" and store.trust.trusted != (CLUSTER,):
-        remedy = f"set it to {'intermediate' if store.split_ca(store.trust.trusted[-1])[1] else 'dedicated'}"
-        yield Refusal("ca.setting", state.name, "etcd_ca is 'cluster', but etcd uses a separate CA", remedy=remedy)
-        return
-    texts = {member.name: member.host.texts.get(f"{member.paths.etcd}/{CA}", "") for member in state.members}
-    trusting = {name for name, text in texts.items() if _knows_cas(store, text, whole=True)}
-    # `dedicated` is also the way out if the cluster's CA was replaced on the hosts.
-    uses_general = new_cas.uses_cluster_ca and settings.etcd_ca != "dedicated"
-    for member in state.members:
-        is_roles = store.trust.signer == CLUSTER and is_deployed_by_role(member)
-        needs_general = is_roles or uses_general
-        if refusal := _foreign_ca_refusal(member, store, trusting - {member.name}, needs_general=needs_general):
-            yield refusal
-
-
-def _foreign_ca_refusal(
-    member: MemberState, store: StoreContent, trusting: Collection[str], *, needs_general: bool
-) -> Refusal | None:
-    """Return a refusal if the host has a CA that the controller does not know; otherwise None.
-
-    If all hosts have another CA, somebody is replacing it. If other hosts (`trusting`) still have the controller's CA,
-    this host's file may just have been overwritten. With `needs_general`, the Ansible role's ca.pem counts too.
-    """
-    paths = member.paths
-    folder = member.settings.generate_certs_dir
-    general = [paths.ca] if needs_general else []
-    for path in filter(member.host.has, (*general, f"{paths.etcd}/{CA}")):
-        text = member.host.texts.get(path, "")
-        is_general = path == paths.ca
-        if not store.known:
-            remedy = "copy the cluster's ca.pem and ca-key.pem there"
-            if is_general and member.lacks_definition and not member.has_data:
-                remedy += "; for a new etcd that does not use this CA, set etcd_ca to dedicated"
-            return Refusal("ca.missing", member.name, f"{path}: the host has a CA and {folder} has none", remedy=remedy)
-        # An overwritten CA file is not refused, because it is copied again with the member's certificates.
-        is_overwritten = trusting and not is_general and _is_overwritten(member, store, text)
-        if not is_overwritten and not _knows_cas(store, text, whole=not is_general):
-            remedy = "put the cluster's CA and key into that folder: this command never replaces a CA"
-            if not is_general:
-                fetch = f"rsync -a CONTROLLER:{folder}/ {folder}/"
-                remedy = f"if another controller has rotated it, fetch its folder: {fetch}"
-            return Refusal(
-                "ca.other", member.name, f"{path}: the host has another CA than the one in {folder}", remedy=remedy
-            )
-    return None
-
-
 def _address_refusals(state: ClusterState, scope: frozenset[str]) -> Iterator[Refusal]:
     """Yield a refusal for each member whose new certificate would lack its address in the live member list.
 
@@ -290,30 +250,6 @@ def _address_refusals(state: ClusterState, scope: frozenset[str]) -> Iterator[Re
                     f"its certificate would be {names}: peers would refuse it",
                     remedy=remedy,
                 )
-
-
-def _knows_cas(store: StoreContent, text: str, *, whole: bool) -> bool:
-    """Whether the controller knows the CAs in a host's file, even if they are no longer trusted.
-
-    With `whole`, it must know all of them, because a rotation from another controller adds one. Otherwise one is
-    enough. It also knows a CA that it has signed again since.
-    """
-    in_store = cas_in(store.known)
-    known = [ca in in_store or newest_version(ca, in_store) != ca for ca in cas_in([text.encode()])]
-    return bool(known) and all(known) if whole else any(known)
-
-
-def _is_overwritten(member: MemberState, store: StoreContent, text: str) -> bool:
-    """Whether a host's CA file (`text`) lacks the issuer of the member's certificate, which the controller trusts."""
-    certificate = member.host.texts.get(member.paths.certificate, "").encode()
-    try:
-        is_ours = bool(store.trusted and trust_anchors(certificate, store.trusted))
-    except PkiError:
-        return False
-    try:
-        return is_ours and not trust_anchors(certificate, text.encode())
-    except PkiError:
-        return is_ours
 
 
 def _copy_steps(member: MemberState, store: StoreContent, *, new: bool, first_start: bool) -> list[Step]:

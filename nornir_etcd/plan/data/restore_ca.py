@@ -28,7 +28,7 @@ def ca_step(state: ClusterState, store: StoreContent, restoration: Restoration) 
     # With the other cluster's CA, every client of a new copy could read the original too.
     is_copy = restoration.manifest is not None and restoration.manifest.cluster != state.name
     has_certificates = any(member.host.has(member.paths.trusted_ca) for member in state.members)
-    if restoration.cas and not store.known and (has_certificates or not is_copy):
+    if restoration.cas and (store.is_borrowed or not store.known) and (has_certificates or not is_copy):
         return Step("", Action.RESTORE_CAS, "to give the controller the cluster's CAs from the backup")
     return None
 

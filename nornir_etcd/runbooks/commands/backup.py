@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from nornir_etcd.checks.certificates import authorities
 from nornir_etcd.checks.data import backups
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.preflight import Preflight
@@ -17,7 +18,7 @@ def backup_command(options: BackupOptions) -> Command:
     return Command(
         inputs=(options,),
         deep="never",
-        plans=Planner(plan_backup, independent_of=ALL_WORK, refuses=(), needs_hosts=False),
+        plans=Planner(plan_backup, independent_of=ALL_WORK, refuses=(), needs_hosts=False, changes_cluster=False),
         preflight=Preflight(without_tls=None, checks=()),
         locks=None,  # Concurrent backups are harmless, because the store never overwrites a backup.
         concludes=_with_content_findings,
@@ -31,4 +32,6 @@ def _with_content_findings(progress: ClusterProgress) -> ClusterProgress:
         return progress
     facts = replace(progress.situation.evidence, backups=NewestBackups(lacks=tuple(saved.lacks)))
     findings = [finding for finding in backups.check(facts) if finding.code == "backup.complete"]
+    if facts.outdated:  # The backup then has the former CAs.
+        findings += [finding for finding in authorities.check(facts) if finding.code == "ca.outdated"]
     return replace(progress, preflight=[*progress.preflight, *findings])

@@ -1,5 +1,7 @@
 """Describes `certs renew` to the engine."""
 
+from functools import partial
+
 from nornir_etcd.checks.certificates import authorities, served
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.preflight import Preflight
@@ -8,12 +10,14 @@ from nornir_etcd.model.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.observe.ca_copies import observe_ca_copies
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.certificates.expired_ca import CaCopies, expired_cas
+from nornir_etcd.plan.certificates.sharing import import_first, with_export
 from nornir_etcd.plan.data.backup import with_backup_first
 from nornir_etcd.plan.desired import Attended, Renewal
 from nornir_etcd.plan.instructions.deployment import certificate_instructions
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.renewal import plan_renewal
 from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged
+from nornir_etcd.runbooks.commands.shared_cas import read_shared_cas
 
 
 def certs_renew_command(renewal: Renewal) -> Command:
@@ -25,14 +29,15 @@ def certs_renew_command(renewal: Renewal) -> Command:
         implies={"accept_downtime": True},  # Its only restarts have a confirmation of their own.
         inputs=(renewal, Attended()),
         deep="never",
-        reads=(read_backups_if_unmanaged, read_copies_of_expired_cas),
+        reads=(read_backups_if_unmanaged, read_copies_of_expired_cas, read_shared_cas),
         plans=Planner(
             independent_of=SHORT_STOPS | ROLLOUTS,  # Other work may need its certificates.
             refuses=(guards.other_files, *guards.UNCLEAR_CLUSTER),
-            decides=plan_renewal,
-            completes=(with_backup_first,),
+            decides=partial(import_first, plan_renewal),
+            completes=(with_backup_first, with_export),
+            changes_cluster=False,  # It may get the newer CAs. Without them, its planner refuses.
             for_some_hosts="certs renew --hosts {}" + same_options,
-            rounds=6,  # An expired CA is signed again and installed; then members and API servers restart.
+            rounds=7,  # An expired CA is signed again and installed; then members and API servers restart.
         ),
         preflight=Preflight(access=None),  # If etcd denies access, new certificates may be the remedy.
         locks=Locks(respects_hold=False),

@@ -10,11 +10,13 @@ from nornir_etcd.plan import guards
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
 from nornir_etcd.plan.apiserver.planner import KubeadmConfig
 from nornir_etcd.plan.certificates.ca_rotation import RotationOptions, RotationSeen, is_rotating
+from nornir_etcd.plan.certificates.sharing import with_export
 from nornir_etcd.plan.data.backup import with_backup_first
 from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.renewal import plan_rotation
 from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged
+from nornir_etcd.runbooks.commands.shared_cas import read_shared_cas
 
 
 def certs_rotate_ca_command(rotation: RotationOptions) -> Command:
@@ -22,13 +24,13 @@ def certs_rotate_ca_command(rotation: RotationOptions) -> Command:
     return Command(
         inputs=(rotation, EndpointOptions(), KubeadmConfig(), Removal()),
         deep="never",
-        reads=(read_backups_if_unmanaged, remember_rotation, read_clients_if_rotating),
+        reads=(read_backups_if_unmanaged, remember_rotation, read_clients_if_rotating, read_shared_cas),
         plans=Planner(
             continues={*SHORT_STOPS, "rotation"},
             independent_of={"apiservers"},
             refuses=(guards.uneditable_settings, *guards.UNCLEAR_CLUSTER),
             decides=plan_rotation,
-            completes=(guards.with_other_tool_notes, with_backup_first),
+            completes=(guards.with_other_tool_notes, with_backup_first, with_export),
             rounds=12,  # Each of the three phases changes certificates, members and API servers.
         ),
         preflight=Preflight(checks=(check_ready_to_start,)),

@@ -7,6 +7,7 @@ from nornir_etcd.model.unfinished import SHORT_STOPS
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions, apiserver_lines
 from nornir_etcd.plan.apiserver.planner import KubeadmConfig, with_kubeadm_servers
+from nornir_etcd.plan.certificates.sharing import with_export
 from nornir_etcd.plan.data.backup import with_backup_first
 from nornir_etcd.plan.deploy import plan_deploy
 from nornir_etcd.plan.deployment.metrics import with_kubeadm_metrics
@@ -16,6 +17,7 @@ from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
 from nornir_etcd.runbooks.commands.apiservers import offer_all_members
 from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged, read_kubeadm_if_needed
+from nornir_etcd.runbooks.commands.shared_cas import read_shared_cas
 
 
 def deploy_command(*, update_kubeadm_config: bool, update_apiserver: bool | None) -> Command:
@@ -23,7 +25,7 @@ def deploy_command(*, update_kubeadm_config: bool, update_apiserver: bool | None
     endpoints = EndpointOptions(update_apiserver, follows_members=True)
     return Command(
         inputs=(KubeadmConfig(gets_metrics=update_kubeadm_config), endpoints, Removal()),
-        reads=(read_backups_if_unmanaged, read_kubeadm_if_needed),
+        reads=(read_backups_if_unmanaged, read_kubeadm_if_needed, read_shared_cas),
         plans=Planner(
             continues={*SHORT_STOPS, "membership", "move"},
             independent_of={"rotation", "apiservers"},
@@ -36,6 +38,7 @@ def deploy_command(*, update_kubeadm_config: bool, update_apiserver: bool | None
                 with_kubeadm_metrics,
                 with_marks_removed,
                 with_backup_first,
+                with_export,
             ),
             for_some_hosts="deploy --hosts {}",
             rounds=MANY_ROUNDS,
