@@ -31,6 +31,9 @@ from .runbooks.certs import certs as certs
 from .runbooks.certs_renew import certs_renew as certs_renew
 from .runbooks.certs_rotate_ca import certs_rotate_ca as certs_rotate_ca
 from .runbooks.certs_status import certs_status as certs_status
+from .runbooks.commands.history import History as History
+from .runbooks.commands.history import history as history
+from .runbooks.commands.host_settings import host_settings as host_settings
 from .runbooks.commands.member_log import MemberLog as MemberLog
 from .runbooks.commands.member_log import member_log as member_log
 from .runbooks.commands.safe_to_stop import StopAnswer as StopAnswer

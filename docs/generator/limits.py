@@ -13,7 +13,6 @@ from nornir_etcd.apply.upgrade.rehearsal import MIN_BYTES_PER_SECOND
 from nornir_etcd.backups import containers, files, folder, snapshot, stream
 from nornir_etcd.backups.containers import _MAX_PADDING_BYTES, _MAX_ZIP_DIRECTORY_BYTES
 from nornir_etcd.backups.snapshot import _SPARE_BYTES
-from nornir_etcd.cli import saved_report
 from nornir_etcd.deployment.files import config_file, pod, unit
 from nornir_etcd.engine import groups
 from nornir_etcd.etcd import database
@@ -23,7 +22,7 @@ from nornir_etcd.images import archive, blob
 from nornir_etcd.model import encryption_config
 from nornir_etcd.observe.activity.log.read import MAX_DOCKER_LINES, MAX_LOG_SECONDS, MIN_LOG_SECONDS
 from nornir_etcd.observe.activity.member import MAX_WRITES
-from nornir_etcd.report import document
+from nornir_etcd.report import document, saved
 from nornir_etcd.runbooks.commands import diagnose
 from nornir_etcd.settings import values
 from nornir_etcd.settings.layers import _MAX_DEPTH, _MAX_REFERENCES
@@ -72,7 +71,7 @@ def _sizes() -> dict[str, str]:
         "a configuration, inventory, playbook, template, certificate or key": _size(textfile.MAX_BYTES),
         "the manifest of a backup": _size(files.MAX_SMALL_FILE_BYTES),
         "`known_hosts`": _size(known_hosts.MAX_BYTES),
-        "a saved report": _size(saved_report.MAX_BYTES),
+        "a saved report": _size(saved.MAX_BYTES),
         "YAML in a file, a variable or `--set`, with its aliases expanded": f"{yaml_document.MAX_VALUES:,} values and "
         f"{yaml_document.MAX_CHARACTERS:,} characters",
         "the manifest of a static Pod, rendered or on a host": f"{_size(pod.MAX_FILE_BYTES)}, {_MAX_NODES:,} values, "

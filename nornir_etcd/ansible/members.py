@@ -18,6 +18,7 @@ from nornir_etcd.ansible.connection import (
     read_connection,
     sudo_variable,
 )
+from nornir_etcd.ansible.own_variables import own_variables, plain_words
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.settings.defaults import Settings
 from nornir_etcd.settings.load import ROLE_DEFAULTS
@@ -79,13 +80,14 @@ class ConvertedInventory:
 def load_members(
     inventories: Sequence[Path], book: Path | None = None, group: str = GROUP, *, secrets: bool = True
 ) -> ConvertedInventory:
-    """Read Ansible inventories, and return their etcd members with logins and settings.
+    """Read Ansible inventories, and return their etcd members with logins, settings and own variables.
 
     Args:
         inventories: as for `ansible -i`.
         book: a playbook whose variables also apply; its plays then determine the group.
         group: the group that contains the members.
-        secrets: whether passwords are needed; if not, they may be unreadable.
+        secrets: whether passwords are needed; if not, they may be unreadable, and no variable that may be secret
+            is returned.
 
     Raises:
         InventoryError: with every problem in the files.
@@ -110,6 +112,8 @@ def load_members(
         without_secrets = () if secrets else ("-e", json.dumps(dict.fromkeys(sorted(SECRETS), _NOT_READ)))
         ansible = Ansible([defaults, *inventories], (*play.options, *without_secrets))
         values, faults = ansible.evaluate(hosts, _expressions(templates.values()))
+        files = [Path(word[1:]) for word in play.options if word.startswith("@")]
+        plain = None if secrets else plain_words([*inventories, *filter(None, [book]), *files])
     if not secrets:
         for host in hosts:  # Note which secrets a host sets, even if its variables have problems.
             values[host] |= {name: _NOT_READ if templates[host].get(name) else None for name in SECRETS}
@@ -127,11 +131,15 @@ def load_members(
         inventory.members[host] = AnsibleMember(host, connection, [*groups, GROUP])
     if problems:
         raise InventoryError(*dict.fromkeys(problems))
-    members = inventory.members.items()
-    _distribute_variables(
-        inventory, {host: _settings(member.connection, values[host], templates[host]) for host, member in members}
-    )
-    inventory.notes = (*unread, *play.notes, *_notes(inventory, templates.values()))
+    variables = {}
+    left_out: dict[str, str] = {}
+    for host, member in inventory.members.items():
+        settings = _settings(member.connection, values[host], templates[host])
+        own = own_variables(templates[host], {**settings, "inventory_hostname": host}, plain)
+        variables[host] = settings | own.kept
+        left_out |= own.left_out
+    _distribute_variables(inventory, variables)
+    inventory.notes = (*unread, *play.notes, *_notes(inventory, left_out))
     return inventory
 
 
@@ -251,7 +259,7 @@ def _distribute_variables(inventory: ConvertedInventory, settings: Mapping[str, 
             inventory.members[host].data[variable] = settings[host][variable]
 
 
-def _notes(inventory: ConvertedInventory, hosts: Iterable[Variables]) -> Iterator[str]:
+def _notes(inventory: ConvertedInventory, left_out: Mapping[str, str]) -> Iterator[str]:
     """Yield notes about the variables that were not converted.
 
     Hosts that are not members are never named: if Ansible mistakes a file of secrets for an inventory, the secrets
@@ -262,6 +270,6 @@ def _notes(inventory: ConvertedInventory, hosts: Iterable[Variables]) -> Iterato
         for name, reason in member.connection.notes:
             hosts_by_note.setdefault(f"{name}: {reason}", []).append(member.name)
     yield from (f"{', '.join(names)}: {note}" for note, names in hosts_by_note.items())
-    unused = {name for variables in hosts for name in variables} - SETTING_NAMES - CONNECTION_VARIABLES - {"ip"}
-    if unused := {name for name in unused if not name.startswith("ansible_")}:
-        yield f"variables that are not used here ({len(unused)}): {', '.join(sorted(unused))}"
+    for reason in sorted(set(left_out.values())):
+        names = sorted(shown_name(name) for name in left_out if left_out[name] == reason)
+        yield f"variables that {reason} ({len(names)}): {', '.join(names)}"

@@ -1,9 +1,16 @@
-"""Finds in the members' logs since when a member has been unreachable, or an alarm has been raised."""
+"""Finds in the members' logs since when a member has been unreachable, or an alarm has been raised.
+
+It also names the run that came right before.
+"""
+
+from collections.abc import Iterable, Sequence
 
 from nornir_etcd.etcd.log_entries import alarm_raised_at, peer_lost_at
+from nornir_etcd.model.history import PastRun, run_before
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
+from nornir_etcd.report.figures import moment
 from nornir_etcd.report.model import Finding, Severity
 from nornir_etcd.unknown import Unknown
 
@@ -36,3 +43,23 @@ def _member_id(member: MemberState, state: ClusterState) -> str:
     listed = (info for answer in lists if not isinstance(answer, Unknown) for info in answer.members)
     entry = member.entry or next((info for info in listed if member.peer_url in info.peer_urls), None)
     return hexadecimal(entry.id) if entry else ""
+
+
+def with_runs_before(findings: Iterable[Finding], runs: Sequence[PastRun]) -> tuple[list[Finding], list[str]]:
+    """Return the findings, each with the run right before its onset in its evidence, and a note on each such run."""
+    marked = []
+    notes = {}
+    for finding in findings:
+        run = finding.since and run_before(runs, finding.since)
+        if run and finding.since:
+            name = _run_name(run)
+            when = "during" if finding.since <= run.last_at else "right after"
+            notes[name] = f"{finding.code} on {finding.subject} began {when} {name}; see `nornir-etcd history`"
+        marked.append(finding.model_copy(update={"evidence": {**finding.evidence, "run": name}}) if run else finding)
+    return marked, list(notes.values())
+
+
+def _run_name(run: PastRun) -> str:
+    first = run.first
+    ending = {"begun": ", which has not ended", "failed": ", which has failed"}.get(run.outcome, "")
+    return f"{first.command} by {first.user}@{first.machine} at {moment(first.at)}{ending}"

@@ -9,8 +9,8 @@ For example, `nornir-etcd backup prune --dry-run` calls `backup.prune`, which im
 `prune_backups`. Most commands are runbooks and have no module here: for `nornir-etcd verify`, `command.command` makes
 the options from the arguments of `runbooks.verify`, and `handlers.runbook` runs it and prints the report.
 
-Begin reading at `main`, then `command`. The modules `endpoints`, `fleet`, `last_run`, `progress`, `run_outputs`
-and `saved_report` load heavy packages too, so a module with a command's signature must not import them.
+Begin reading at `main`, then `command`. The modules `endpoints`, `fleet`, `last_run`, `progress` and `run_outputs`
+load heavy packages too, so a module with a command's signature must not import them.
 """
 
 from __future__ import annotations

@@ -69,6 +69,11 @@ def command(runbook: Callable[..., Report]) -> Callable[..., None]:
     def run(**typed: Any) -> None:
         values = option_values(options, typed)
         session = CommonOptions(**{name: values.pop(name) for name in CommonOptions._fields if name in values})
+        if session.show_settings:
+            from nornir_etcd.cli.handlers.settings import print_settings
+
+            print_settings(session, values)
+            return
         raise _RunbookExit(_run_and_print(runbook, session, values))
 
     # Typer reads the options from the signature, and their types from the annotations.

@@ -11,7 +11,7 @@ from nornir_etcd.cli.suggestions import suggested_commands
 
 COMMAND_GROUPS = {
     "Start": ("init", "adopt", "hosts", "deploy"),
-    "Look": ("verify", "diagnose", "usage", "safe-to-stop", "report", "checks"),
+    "Look": ("verify", "diagnose", "usage", "history", "safe-to-stop", "report", "checks"),
     "Routine": ("backup", "certs", "upgrade", "members", "maintain", "nightly", "run"),
     "Disaster": ("undelete", "restore", "recover"),
 }

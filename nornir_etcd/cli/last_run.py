@@ -4,13 +4,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from nornir_etcd.cli.saved_report import read_report
 from nornir_etcd.cli.streams import stdout_error
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError
 from nornir_etcd.report.aborted import abort_reason
 from nornir_etcd.report.model import Report
 from nornir_etcd.report.news import REPEATING_RUNBOOKS, change_lines, news
 from nornir_etcd.report.outputs import check_outputs, save_report
+from nornir_etcd.report.saved import read_report
 from nornir_etcd.util import textfile
 
 

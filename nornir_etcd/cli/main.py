@@ -12,7 +12,7 @@ from typing import Annotated, Any, Literal
 import typer
 from typer.main import get_command, get_group
 
-from nornir_etcd.cli import adopt, backup, completion, hosts, images, prompts, report, safe_to_stop
+from nornir_etcd.cli import adopt, backup, completion, history, hosts, images, prompts, report, safe_to_stop
 from nornir_etcd.cli.command import CONTEXT_SETTINGS, command, commands, group, rarely_collect_garbage, run_app
 from nornir_etcd.cli.help import COMMAND_GROUPS, OTHER_COMMANDS_HEADING, CommandWithHelp, GroupWithHelp
 from nornir_etcd.cli.interrupt import restore_default_handlers
@@ -57,7 +57,7 @@ class _TopLevelCommands(GroupWithHelp):
         return super().resolve_command(ctx, args)
 
     def _add_module_commands(self) -> None:
-        for module in (safe_to_stop, adopt, backup, report, hosts, images):
+        for module in (safe_to_stop, history, adopt, backup, report, hosts, images):
             self.commands[module.__name__.rpartition(".")[2].replace("_", "-")] = get_command(module.app)
 
 

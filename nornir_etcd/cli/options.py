@@ -49,7 +49,10 @@ class CommonOptions(NamedTuple):
     ] = None
     ask_sudo_password: Annotated[bool, Option("Ask for the sudo password.", name="-K")] = False
     ask_ca_passphrase: Annotated[bool, Option("Ask for the passphrase of the CA private key.")] = False
-    exit_style: Annotated[ExitStyle, Option("Exit codes. nagios: 0 ok, 1 warning, 2 critical, 3 unknown.")] = "default"
+    exit_style: Annotated[
+        ExitStyle,
+        Option("Exit codes. nagios: 0 ok, 1 warning, 2 critical, 3 unknown. changes: 5 if a dry run has changes."),
+    ] = "default"
     quiet: Annotated[bool, Option("Print nothing unless there is a problem or a change.")] = False
     only_changes: Annotated[
         Path | None,
@@ -61,6 +64,9 @@ class CommonOptions(NamedTuple):
     builtin: Annotated[bool, Option("Run the built-in runbook, even if you have changed its file in runbooks/.")] = (
         False
     )
+    show_settings: Annotated[
+        bool, Option("Only show the hosts' settings that differ from the defaults, and where they come from.")
+    ] = False
     verbose: Annotated[bool, Option("Show all findings, diffs and task results.", name="-v")] = False
 
     @property
@@ -71,7 +77,7 @@ class CommonOptions(NamedTuple):
     @property
     def may_print_results(self) -> bool:
         """Whether task results may be printed: not in a quiet run, and not before the status line for Nagios."""
-        return self.exit_style == "default" and not self.is_quiet
+        return self.exit_style != "nagios" and not self.is_quiet
 
     def workspace(self) -> Path:
         """Return the folder to which the paths in the inventory are relative."""

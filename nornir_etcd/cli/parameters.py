@@ -15,7 +15,7 @@ from nornir_etcd.runbooks.catalogue import commands
 from nornir_etcd.util.lists import split_items
 
 REQUIRED_ARGUMENTS = (
-    {"filters": "hosts", "ask_ca_passphrase": "dry_run", "builtin": "builtin"}
+    {"filters": "hosts", "show_settings": "hosts", "ask_ca_passphrase": "dry_run", "builtin": "builtin"}
     | dict.fromkeys(("endpoints", "cacert", "cert", "key", "lock", "quiet", "only_changes"), "ssh")
     | dict.fromkeys(("processes", "dask"), "executor")
 )

@@ -1,5 +1,6 @@
 """Runs a command on all selected clusters, and combines their reports."""
 
+import secrets
 from collections.abc import Collection, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -30,6 +31,7 @@ from nornir_etcd.engine.machines import shared_machines
 from nornir_etcd.engine.mistakes import check_access, common_refusal
 from nornir_etcd.engine.notebook import with_user
 from nornir_etcd.engine.options import FleetOptions, RunOptions
+from nornir_etcd.engine.review import reports_if_different, reviewed_changes
 from nornir_etcd.engine.workers import ProcessWorkers
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster
@@ -93,6 +95,7 @@ def _run_clusters(command: Command, nr: Nornir, options: RunOptions, interruptio
         changes_hosts=command.changes_hosts and not dry_run,
         stores=StorePool(workspace),
         clusters=tuple(clusters),
+        id=secrets.token_hex(8),
     )
     selected = [cluster for cluster in clusters if any(host.name in run.scope for host in cluster.hosts)]
     members_by_host = {
@@ -100,6 +103,11 @@ def _run_clusters(command: Command, nr: Nornir, options: RunOptions, interruptio
     }
     if _runs_in_process(fleet):  # Workers in other processes check their own key files.
         check_access(members_by_host, nr.config, ssh=options.ssh and all(cluster.declared for cluster in selected))
+    if options.plan is not None:
+        reviewed = reviewed_changes(options.plan, command.name, [cluster.name for cluster in selected])
+        # An offer would add steps that nobody has reviewed.
+        options = options._replace(confirmations=options.confirmations._replace(offer=None))
+        run = run._replace(options=options, reviewed=reviewed)
     if command.surveys:
         run = run._replace(surveyed=command.surveys(nr, inventory, clusters, run.scope))
     names = waivers.subject_names(clusters)
@@ -115,7 +123,8 @@ def _run_clusters(command: Command, nr: Nornir, options: RunOptions, interruptio
         clusters=[],
     )
     reports: dict[str, ClusterReport] = {}
-    for result in _run_on_executor(command, nr, inventory, selected, run):
+    refused = _compare_with_plan(command, nr, inventory, selected, run) if run.reviewed else []
+    for result in refused or _run_on_executor(command, nr, inventory, selected, run):
         if fleet.results:
             fleet.results(_final_report(report, [result]))
         reports[result.name] = shorten_report(result) if fleet.results and len(selected) > MAX_FULL_REPORTS else result
@@ -160,6 +169,17 @@ def _final_report(report: Report, clusters: list[ClusterReport], warnings: Colle
 def _runs_in_process(fleet: FleetOptions) -> bool:
     """Whether the clusters run in this process."""
     return fleet.executor is None or isinstance(fleet.executor, ThreadPoolExecutor)
+
+
+def _compare_with_plan(
+    command: Command, nr: Nornir, inventory: Inventory, clusters: list[Cluster], run: RunContext
+) -> list[ClusterReport]:
+    """Make a silent dry run. Return the clusters' reports if it differs from the reviewed plan, and otherwise none."""
+    fleet = FleetOptions(run.options.fleet.executor, while_waiting=run.options.fleet.while_waiting)
+    options = run.options._replace(dry_run=True, events=None, pause=None, fleet=fleet)
+    silent = run._replace(options=options, dry_run=True, changes_hosts=False)
+    reports = _run_on_executor(command, nr.with_processors([]), inventory, clusters, silent)
+    return reports_if_different(clusters, run.reviewed, reports)
 
 
 def _run_on_executor(

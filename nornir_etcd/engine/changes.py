@@ -30,7 +30,7 @@ from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.deployment.writable import check_files_writable
 from nornir_etcd.apply.gate import RESTART_ACTIONS
 from nornir_etcd.apply.locks.cluster import ClusterLocks, cluster_locks, hold_refusal
-from nornir_etcd.apply.steps import ApplyContext
+from nornir_etcd.apply.steps import ApplyContext, step_report
 from nornir_etcd.apply.stops import Stop, run_to_end
 from nornir_etcd.apply.turns import list_in_turns
 from nornir_etcd.apply.waves import JOIN_ACTIONS, apply_in_turns, plan_and_run_rollback
@@ -41,9 +41,12 @@ from nornir_etcd.engine.lineage import record_start, with_empty_start_consent
 from nornir_etcd.engine.preflight import Preflight, run_preflight
 from nornir_etcd.engine.readiness import plan_with_readiness
 from nornir_etcd.engine.reading import read_again, read_cluster
+from nornir_etcd.engine.recording import Recording
+from nornir_etcd.engine.review import review_refusals
 from nornir_etcd.engine.situation import ClusterProgress, Situation
 from nornir_etcd.exceptions import LocksRefused, NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.history import Ending
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.observe.containers import observe_registry
@@ -54,7 +57,9 @@ from nornir_etcd.plan.incidents import find_incidents
 from nornir_etcd.plan.outcome import harm, is_repeated, no_progress_reason
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.step import Plan, Step
+from nornir_etcd.plan.targets import with_targets
 from nornir_etcd.plan.upgrade.rollback import manual_rollback_advice
+from nornir_etcd.report.changes import changes_in
 from nornir_etcd.report.model import Finding, StepStatus
 
 LOCK_RETRY_SECONDS = 3.0
@@ -146,6 +151,7 @@ class ChangeRunner:
         if refusals := check_files_writable(situation.nr, situation.state, planned, desired.definitions):
             planned = Plan(refusals=tuple(refusals), notes=planned.notes)
         planned = self._with_instructions(with_empty_start_consent(planned, situation), situation)
+        planned = with_targets(planned, desired)
         steps = () if planned.again and planned.horizon is None else tuple(step.id for step in planned.steps)
         situation.announce("planned", status="refused" if planned.refusals else "", steps=steps)
         return planned, findings
@@ -180,7 +186,7 @@ class ChangeRunner:
         try:
             with hold_locks(situation, self.command.locks) as self.locks:
                 situation.announce("locked")
-                progress = yield from self._apply_rounds(situation)
+                progress = yield from self._record_rounds(situation)
         except LocksRefused as error:
             return replace(prepared, plan=Plan(refusals=Refusal.all_of("lock.failed", error)), is_locked_out=True)
         progress = replace(progress, notes=(*self.locks.notes, *progress.notes))
@@ -214,12 +220,26 @@ class ChangeRunner:
             is_stepwise=self.is_stepwise,
         )
 
-    def _apply_rounds(self, before: Situation) -> Generator[Stop, None, ClusterProgress]:
+    def _record_rounds(self, before: Situation) -> Generator[Stop, None, ClusterProgress]:
+        """Apply the rounds, and record on the hosts how they have ended."""
+        recording = Recording(before, self.locks)
+        applied = Applied()
+        outcome: Ending = "failed"
+        try:
+            progress = yield from self._apply_rounds(before, applied, recording)
+            if not (applied.failed or progress.plan.refusals or progress.harm):
+                outcome = "stopped" if applied.stopped else "done"
+        finally:
+            recording.end(applied.steps, outcome)
+        return progress
+
+    def _apply_rounds(
+        self, before: Situation, applied: Applied, recording: Recording
+    ) -> Generator[Stop, None, ClusterProgress]:
         """Plan and apply until there are no differences, a step fails or the operator stops the run."""
         deep = self._checks_deeply
         situation = read_again(self.command, before, deep=self.command.deep == "always")
         first_state = situation.state
-        applied = Applied()
         planned = Plan()
         findings: list[Finding] = []
         last_steps: tuple[Step, ...] = ()
@@ -227,9 +247,11 @@ class ChangeRunner:
         for _ in range(self.planner.rounds):
             last_steps = planned.steps
             situation, planned, findings = self._next_plan(situation, history)
-            planned = self._confirm(situation.run, planned)
+            planned = self._confirm(situation.run, _held_to_review(planned, situation, history))
             if planned.steps:
                 history.append((planned, situation.content))
+                if any(step.action.changes and step.action.touches != "controller" for step in planned.steps):
+                    recording.begin(map(step_report, planned.steps))
                 applied.notes += tuple(note for note in record_start(planned, situation) if note not in applied.notes)
                 context = self._context(situation)
                 waves = apply_in_turns(context, planned, situation.observation, must_finish=applied.must_finish)
@@ -274,6 +296,19 @@ class ChangeRunner:
         if is_repeated(planned, situation.content, history):
             planned = Plan(refusals=(no_progress_reason(planned, situation.cluster.name),), notes=planned.notes)
         return situation, planned, findings
+
+
+def _held_to_review(planned: Plan, situation: Situation, history: Iterable[tuple[Plan, StoreContent]]) -> Plan:
+    """Refuse a run's first changes if a reviewed plan lacks them. Later rounds only continue these changes."""
+    name = situation.cluster.name
+    reviewed = situation.run.reviewed.get(name)
+    if reviewed is None or any(changes_in(map(step_report, earlier.steps)) for earlier, _ in history):
+        return planned
+    present = changes_in(map(step_report, planned.steps))
+    # A runbook's plan also has the changes of its other commands.
+    relevant = (change for change in reviewed if str(change) in map(str, present))
+    refusals = () if present <= reviewed else review_refusals(name, relevant, present)
+    return Plan(refusals=refusals) if refusals else planned
 
 
 def lasting_notes(plans: Iterable[Plan], last: Plan, applied: Applied) -> list[str]:

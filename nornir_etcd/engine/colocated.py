@@ -22,6 +22,7 @@ from nornir_etcd.observe.other_etcds import observe_other_etcds
 from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.gate.start import starts_to_try
+from nornir_etcd.plan.members.retirement import is_retired
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.settings.problems import short_repr
 from nornir_etcd.unknown import Unknown
@@ -143,7 +144,10 @@ def observe_named_machine(
             if cluster is not named_cluster and (hosts := hosts_here(cluster)):
                 cluster_nr = nornir_for(cluster)
                 on_machine.append(ColocatedCluster(cluster_nr, _observe_state(cluster_nr, cluster, ssh=ssh), hosts))
-        yield ObservedMachine(tuple(on_machine), named.name, ssh)
+        tenants = tuple(tenant for tenant in on_machine if not is_retired(tenant.state))
+        if not tenants:
+            raise InventoryError(f"host: {named.name} has no member, because {named_cluster.name} is retired")
+        yield ObservedMachine(tenants, named.name if tenants[0] is on_machine[0] else tenants[0].hosts[0], ssh)
 
 
 def _is_on_same_machine(member: Member, named: MemberState, inventory: Inventory) -> bool:

@@ -74,6 +74,7 @@ class Command(NamedTuple):
             arguments.
         instead: a function from `plan.instructions` that returns manual steps, for a cluster that the command cannot
             change.
+        retires: the command that runs in its place on a cluster whose members are all absent.
     """
 
     name: str = ""
@@ -96,6 +97,13 @@ class Command(NamedTuple):
     loads: Callable[[Path], object] | None = None
     sequence: Callable[[Command, Nornir, Inventory, Cluster, RunContext], ClusterReport] | None = None
     instead: Callable[[DesiredState, ClusterState], str] | None = None
+    retires: Command | None = None
+
+    def for_cluster(self, cluster: Cluster) -> Command:
+        """Return the command that applies to a cluster."""
+        if self.retires is None or not cluster.is_retiring:
+            return self
+        return self.retires._replace(name=self.name, implies=self.implies, retires=self.retires)
 
     @property
     def changes_hosts(self) -> bool:

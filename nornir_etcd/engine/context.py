@@ -10,6 +10,7 @@ from nornir_etcd.engine.backup_ages import StorePool
 from nornir_etcd.engine.options import RunOptions
 from nornir_etcd.exceptions import RemoteError
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.report.changes import Change
 from nornir_etcd.report.events import Announcer
 
 
@@ -41,6 +42,8 @@ class RunContext(NamedTuple):
         stores: the pool of open backup stores.
         surveyed: the result of `Command.surveys`: an additional input for some clusters, by their names.
         clusters: all clusters of the inventory; empty on a worker.
+        reviewed: the changes that a reviewed plan allows, by cluster; empty without such a plan.
+        id: a random value that identifies the run in the hosts' history.
     """
 
     name: str
@@ -55,6 +58,8 @@ class RunContext(NamedTuple):
     stores: StorePool | None = None
     surveyed: Mapping[str, object] = {}
     clusters: tuple[Cluster, ...] = ()
+    reviewed: Mapping[str, frozenset[Change]] = {}
+    id: str = ""
 
     def announcer(self, cluster: Cluster) -> Announcer:
         """Return the function that sends the progress events of a cluster."""

@@ -18,6 +18,9 @@ from nornir_etcd.engine.reading import read_for_checks
 from nornir_etcd.engine.situation import ClusterProgress
 from nornir_etcd.exceptions import NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.state import cluster_state
+from nornir_etcd.model.unfinished import REPLACEMENTS
+from nornir_etcd.observe.cluster import observe
 from nornir_etcd.report.members import member_reports
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.unknown import NOT_ASKED
@@ -29,8 +32,29 @@ def run_command(command: Command, nr: Nornir, inventory: Inventory, cluster: Clu
     """Run a command on one cluster, and return the cluster's report. Errors go into the report and are not raised."""
     if run.interrupted():  # The interrupt came while the cluster was waiting for a thread.
         return unfinished_report(cluster, f"{cluster.name}: not started: the run was interrupted")
-    sequence = command.sequence or run_default_sequence
+    command = command.for_cluster(cluster)
+    sequence = _run_unless_retired if _skips_retired(command, cluster) else command.sequence or run_default_sequence
     return run_and_report_errors(command, cluster, lambda: sequence(command, nr, inventory, cluster, run))
+
+
+def _skips_retired(command: Command, cluster: Cluster) -> bool:
+    """Whether the command leaves a retired cluster alone. A restore must not succeed by doing nothing."""
+    replaces = command.plans is not None and not REPLACEMENTS.isdisjoint(command.plans.continues)
+    return cluster.is_retiring and command.hosts != "none" and command.retires is None and not replaces
+
+
+def _run_unless_retired(
+    command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext
+) -> ClusterReport:
+    """Run a command on a cluster whose members are all absent, if any is left: it still needs backups and checks."""
+    from nornir_etcd.plan.members.retirement import is_retired  # noqa: PLC0415 - `verify` loads no planner
+
+    with nornir_of(command, nr, inventory, cluster, run) as limited:
+        state = cluster_state(cluster, observe(limited, cluster, ssh=run.options.ssh))
+    if is_retired(state):
+        outcome = Outcome.UNCHANGED if command.changes_hosts else Outcome.CHECKED
+        return ClusterReport(name=cluster.name, outcome=outcome, members=[], is_retired=True)
+    return (command.sequence or run_default_sequence)(command, nr, inventory, cluster, run)
 
 
 def run_default_sequence(

@@ -11,6 +11,7 @@ from nornir_etcd.report.events import Events
 
 if TYPE_CHECKING:  # `--help` loads this module, so slow imports are only for the type checker.
     from concurrent.futures import Executor
+    from pathlib import Path
 
     from nornir_etcd.checks.selection import MinSeverity
     from nornir_etcd.etcd.answers import Scrape
@@ -139,6 +140,7 @@ class RunOptions(NamedTuple):
             `run_clusters` converts them to `RunContext.scope`.
         overrides: variables that override the inventory.
         dry_run: plan only; if None, as Nornir is configured.
+        plan: the report of a dry run, or its file. The run is refused unless it makes the same changes.
         events: a function that is called with each progress event.
         ssh: also read the hosts, not only etcd. Can only be off for runs that change no host.
         accept_downtime: allow stopping a single-member cluster.
@@ -153,6 +155,7 @@ class RunOptions(NamedTuple):
     hosts: object = None
     overrides: Mapping[str, str] | None = None
     dry_run: bool | None = None
+    plan: Report | str | Path | None = None
     events: Events | None = None
     ssh: bool = True
     accept_downtime: bool = False

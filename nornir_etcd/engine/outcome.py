@@ -12,7 +12,7 @@ from nornir_etcd.checks.data import backups
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import Checks
 from nornir_etcd.checks.members import consensus
-from nornir_etcd.checks.onset import with_onset
+from nornir_etcd.checks.onset import with_onset, with_runs_before
 from nornir_etcd.checks.restarting import with_restarts
 from nornir_etcd.checks.security import without_security
 from nornir_etcd.checks.unchecked import unchecked_findings
@@ -25,6 +25,7 @@ from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.running import RunningChange
+from nornir_etcd.observe.history import observe_history
 from nornir_etcd.observe.running import observe_running_change
 from nornir_etcd.plan.data.exchange import UnmovedHosts
 from nornir_etcd.plan.data.restoration import Restoration
@@ -65,6 +66,7 @@ def check_and_report(command: Command, progress: ClusterProgress) -> Generator[S
     situation.run.refused.update({name: host.refusal for name, host in observation.hosts.items() if host.refusal})
     running = _read_running_change(command, situation, findings)
     selected = _selected_findings(situation, [*progress.preflight, *findings], absence, running, now)
+    selected, suspects = _with_runs_before(selected, situation) if command.plans is None else (selected, [])
     shows = situation.run.selection.shows
     report = ClusterReport(
         name=cluster.name,
@@ -76,7 +78,7 @@ def check_and_report(command: Command, progress: ClusterProgress) -> Generator[S
         members=member_reports(cluster, observation, changed=progress.applied.changed, now=now),
         plan=progress.applied.steps,
         **refusal_fields(progress.plan.refusals, cluster.name),
-        notes=list(_notes(command, progress)),
+        notes=[*suspects, *_notes(command, progress)],
         findings=[finding for finding in selected if shows(finding)],
         hidden=[finding for finding in selected if not shows(finding)],
         backup=progress.applied.backup or backup_report(situation.backups),
@@ -142,6 +144,14 @@ def _read_running_change(command: Command, situation: Situation, findings: list[
     if is_verification and any(map(restarting.may_explain, findings)):
         return observe_running_change(situation.nr, situation.state)
     return None
+
+
+def _with_runs_before(findings: list[Finding], situation: Situation) -> tuple[list[Finding], list[str]]:
+    """Name the runs right before which faults have begun. The history is only read if it is known when one has."""
+    if not any(finding.since for finding in findings):
+        return findings, []
+    readable = [name for name, host in situation.observation.hosts.items() if host.error is None]
+    return with_runs_before(findings, observe_history(situation.nr, situation.cluster, readable)[0])
 
 
 def _selected_findings(

@@ -135,9 +135,13 @@ class ProcessWorkers:
         options = run.options._replace(
             hosts=None,
             overrides=dict(run.options.overrides or {}),
+            plan=None,
             events=None,
             confirmations=Confirmations(
-                confirmed.accept_no_margin, confirmed.repair, accept_empty=confirmed.accept_empty
+                confirmed.accept_no_margin,
+                confirmed.repair,
+                confirm=None if callable(confirmed.confirm) else confirmed.confirm,
+                accept_empty=confirmed.accept_empty,
             ),
             scrapes={name: scrapes[name] for name in names if name in scrapes},
             lock_seconds=LOCK_SECONDS,
@@ -152,6 +156,7 @@ class ProcessWorkers:
             stores=None,
             surveyed={name: value for name, value in run.surveyed.items() if name == cluster.name},
             clusters=(),
+            reviewed={name: changes for name, changes in run.reviewed.items() if name == cluster.name},
         )
         site = site_of(self._inventory.hosts[cluster.members[0].name])
         checks = tuple(map(SUBJECTS.index, self._command.checks))

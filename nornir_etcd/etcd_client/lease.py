@@ -1,8 +1,9 @@
-"""Manages etcd leases and the keys that are attached to them. Each function makes one gRPC call."""
+"""Manages etcd leases and the keys that are attached to them."""
 
 from __future__ import annotations
 
 import re
+from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from nornir_etcd.etcd_client.rpc import call_etcd
@@ -96,6 +97,14 @@ def count_leases(client: MultiEndpointEtcd3Client, *, timeout: float) -> tuple[i
         if not (too_large := re.match(TOO_LARGE_PATTERN, error.found)):
             raise
         return int(too_large[1]) // _BYTES_PER_LEASE, True
+
+
+def keys_with_short_leases(client: MultiEndpointEtcd3Client, *, seconds: int, timeout: float) -> list[bytes]:
+    """Return the keys whose leases were granted for at most so many seconds. It raises EtcdError if a call fails."""
+    ask = partial(call_etcd, client, "Lease/LeaseTimeToLive", timeout)
+    leases = call_etcd(client, "Lease/LeaseLeases", timeout).leases
+    short = (lease.ID for lease in leases if ask(ID=lease.ID).grantedTTL <= seconds)
+    return [key for lease in short for key in ask(ID=lease, keys=True).keys]
 
 
 def read_key(client: MultiEndpointEtcd3Client, key: bytes, *, timeout: float) -> LeasedKey | None:

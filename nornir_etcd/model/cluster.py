@@ -2,7 +2,8 @@
 
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from itertools import starmap
 from typing import TypeVar
 
 from nornir_etcd.deployment.modes import DeployMode, deploy_mode_of
@@ -126,6 +127,7 @@ class Cluster:
             peer URLs, versions or files to compare with.
         ca: PEM of the CA with which the controller verifies the members, if there is one.
         leaving: hosts that must no longer be members (etcd_member: absent).
+        is_retiring: whether all hosts are absent. They then count as its members, for as long as it exists.
     """
 
     name: str
@@ -133,6 +135,7 @@ class Cluster:
     declared: bool = True
     ca: bytes | None = field(default=None, repr=False)
     leaving: tuple[Member, ...] = ()
+    is_retiring: bool = False
 
     @property
     def hosts(self) -> tuple[Member, ...]:
@@ -204,7 +207,7 @@ def load_clusters(
     are_known = all(host.faulty.isdisjoint(relied_on) for host in checked.values())
     for cluster in clusters:
         faults, advice = _check_cluster(cluster, checked)
-        faults += _initial_cluster_problems(cluster) if are_known else ()
+        faults += _initial_cluster_problems(cluster) if are_known and not cluster.is_retiring else ()
         problems += faults
         warnings += advice
     problems += _shared_folder_problems(clusters, checked)
@@ -245,13 +248,14 @@ def _group_into_clusters(checked: Mapping[str, HostSettings]) -> tuple[Cluster, 
             variables = frozenset(name for name, source in host.sources.items() if source not in {"", DEFAULTS})
             member = Member(name, host.settings.etcd_address, host.settings, set_variables=variables)
             clusters[host.settings.deploy_name].append(member)
+    return tuple(starmap(_cluster_of, clusters.items()))
 
-    def select(hosts: list[Member], presence: str) -> tuple[Member, ...]:
-        return tuple(host for host in hosts if host.settings.etcd_member == presence)
 
-    return tuple(
-        Cluster(name, select(hosts, "present"), leaving=select(hosts, "absent")) for name, hosts in clusters.items()
-    )
+def _cluster_of(name: str, hosts: Sequence[Member]) -> Cluster:
+    if present := tuple(host for host in hosts if host.settings.etcd_member == "present"):
+        return Cluster(name, present, leaving=tuple(host for host in hosts if host not in present))
+    members = (replace(host, settings=host.settings.model_copy(update={"etcd_member": "present"})) for host in hosts)
+    return Cluster(name, tuple(members), is_retiring=True)
 
 
 def _hosts_by_value(values: Mapping[str, _Value]) -> dict[_Value, list[str]]:
@@ -290,11 +294,10 @@ def _check_cluster(
     """Return the problems and warnings of one cluster."""
     subject = f"cluster {cluster.name}"
     count = len(cluster.members)
-    if not count:
-        text = "all hosts are absent; at least one member must stay, since whole clusters are not removed"
-        return [VariableProblem(subject, "etcd_member", text)], []
     problems = [*_unequal_variable_problems(cluster, checked)]
-    warnings = []
+    warnings: list[VariableProblem] = []
+    if cluster.is_retiring:  # Its hosts include those that have left long ago.
+        return problems, warnings
     if cluster.managed:
         # With a duplicate name, --initial-cluster would describe one member with two URLs. An adopted cluster already
         # runs, so its names do not matter.

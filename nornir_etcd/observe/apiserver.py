@@ -1,4 +1,4 @@
-"""Finds out whether the API servers on the members' hosts are ready, and whether any compacts the cluster."""
+"""Finds out whether the API servers on the members' hosts are ready, and whether others use the cluster."""
 
 from contextlib import closing
 from dataclasses import replace
@@ -10,6 +10,7 @@ from nornir.core.task import Task
 from nornir_etcd.etcd.urls import url_host
 from nornir_etcd.etcd_client import https
 from nornir_etcd.etcd_client.compaction import is_compacted_by_apiserver
+from nornir_etcd.etcd_client.lease import keys_with_short_leases
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import ConnectionLost, EtcdError, RemoteError
 from nornir_etcd.model import apiserver
@@ -19,7 +20,8 @@ from nornir_etcd.observe.curl import CurlRequest, get_on_host
 from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.plan.data.compaction import compacted_revision
 from nornir_etcd.ssh.tunnel import Tunnel
-from nornir_etcd.unknown import Unknown
+from nornir_etcd.unknown import Maybe, Unknown
+from nornir_etcd.util.escape import printable
 
 READY_PATH = "/readyz"
 WITHOUT_CACHES = "?exclude=informer-sync"
@@ -112,3 +114,20 @@ def is_compacted_by_clients(nr: Nornir, state: ClusterState) -> bool:
 
     answers = set(run_on_hosts(nr, ask, lambda *_: None, state.healthy).values()) - {None}
     return answers != {False}
+
+
+def observe_leased_apiservers(nr: Nornir, state: ClusterState) -> Maybe[tuple[str, ...]]:
+    """Return the addresses of the API servers that use a live cluster, even from other hosts.
+
+    Each keeps the key PREFIX/masterleases/ADDRESS with a lease of 15 s, whatever its --etcd-prefix is.
+    """
+
+    def ask(task: Task) -> tuple[str, ...]:
+        member = state.member(task.host.name)
+        client = etcd_client(task.host, task.nornir.config, member)
+        keys = keys_with_short_leases(client, seconds=60, timeout=member.settings.etcd_timeout)
+        addresses = (key.decode(errors="replace").partition("/masterleases/")[2] for key in keys)
+        return tuple(sorted(map(printable, filter(None, addresses))))
+
+    answers = run_on_hosts(nr, ask, hosts=sorted(state.healthy)[:1])
+    return next(iter(answers.values()), Unknown("no member is healthy"))

@@ -42,8 +42,8 @@ Disturbance = Literal["restart", "offline", "pause", "readdress", "wipe", "remov
 Effect = Disturbance | Literal["none", "replace-cluster"]
 """The effect of an action on a serving member.
 
-"replace-cluster" marks the actions of a restore or recovery. These commands stop all members, and ask the operator for
-a confirmation instead of asking the gate.
+"replace-cluster" marks the actions of a restore, recovery or retirement. These stop all members, and ask the operator
+for a confirmation instead of asking the gate.
 """
 
 
@@ -123,6 +123,7 @@ class Action(str, Enum):
     PROMOTE_MEMBER = "promote-member", "membership", "none"
     REMOVE_MEMBER = "remove-member", "membership", "remove"
     CLEAR_MEMBER = "clear-member", "data", "wipe"
+    RETIRE_MEMBER = "retire-member", "data", "replace-cluster"
     SET_DATA_ASIDE = "set-data-aside", "data", "wipe"
     UPDATE_PEER_URL = "update-peer-url", "membership", "readdress"
     READDRESS_MEMBER = "readdress-member", "manifest", "readdress"

@@ -37,6 +37,13 @@ def differing_lists(_desired: DesiredState, state: ClusterState) -> list[Refusal
     return [unclear.refusal("cluster.differing_lists", state.name)] if unclear else []
 
 
+def retiring(_desired: DesiredState, state: ClusterState) -> list[Refusal]:
+    """Refuse a cluster whose members are all absent."""
+    remedy = "run `nornir-etcd members apply` to retire it, or set etcd_member to present again"
+    refusal = Refusal("cluster.retiring", state.name, "all members are absent", remedy=remedy)
+    return [refusal] if state.cluster.is_retiring else []
+
+
 def newer_data(_desired: DesiredState, state: ClusterState) -> list[Refusal]:
     """Refuse to start a cluster that is down with an older release than that of its data."""
     refusal = releases.downgrade_refusal(state) if state.member_list is None else None
@@ -78,8 +85,11 @@ def uneditable_release(desired: DesiredState, state: ClusterState) -> list[Refus
     return origin_refusals(state) or list(edit_refusals(desired, state, "release"))
 
 
-UNCLEAR_CLUSTER = (only_endpoints, differing_lists)
-"""The guards against a missing inventory and differing member lists. Every command that changes a cluster has them."""
+UNCLEAR_CLUSTER = (only_endpoints, retiring, differing_lists)
+"""The guards against a missing inventory, a cluster that is to end, and differing member lists.
+
+Every command that changes a cluster has them.
+"""
 
 
 def with_other_tool_notes(planned: Plan, desired: DesiredState, state: ClusterState) -> Plan:

@@ -45,6 +45,8 @@ def no_progress_reason(planned: Plan, cluster: str) -> Refusal:
 
 def harm(before: ClusterState, after: ClusterState) -> str:
     """Return how a cluster is worse off than before: a lost quorum, unhealthy members or new alarms; otherwise ""."""
+    if after.cluster.is_retiring:
+        return ""
     if before.member_list is not None and after.member_list is None:
         return "no quorum answers"
     expected = {member.name for member in after.members}

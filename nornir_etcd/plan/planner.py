@@ -42,7 +42,7 @@ class Planner(NamedTuple):
         for_some_hosts: the command line to suggest if only some hosts can be read, with {} for their names; empty if
             the command cannot work on a part of a cluster.
         covers_cluster: whether all members may change, whatever is selected.
-        changes_cluster: whether the command is refused if this copy's CAs are outdated, or if all members are absent.
+        changes_cluster: whether the command is refused if this copy's CAs are outdated.
         rounds: maximum number of plans in one run. Another plan follows if the first one only restores the
             controller's access to the cluster, or if it was one of several phases.
     """

@@ -21,6 +21,7 @@ class Step:
     disruptive: bool = False
     margin: str = ""
     diff: str = field(default="", repr=False)
+    target: str = field(default="", compare=False)  # what it aims at, if the diff does not show it: see `with_targets`
     member_id: int = 0  # for a membership change: the member's ID; 0 if etcd has yet to assign it
     peer_url: str = ""  # for a membership change: the new peer URL
     revision: int = 0  # for maintenance: the revision up to which the cluster is compacted
@@ -43,9 +44,9 @@ class Consent(NamedTuple):
 
     Attributes:
         kind: the risk. With "no-margin", one more failure during the change would stop the cluster. With "repair", a
-            member loses its data. With "restore", the cluster gets older data. With "empty", a cluster that has backups
-            starts without data. With "loss", a part of the restored data would be missing or unusable. With
-            "certificates", a repair of certificates affects clients.
+            member loses its data. With "restore", the cluster gets older data, or ends. With "empty", a cluster that
+            has backups starts without data. With "loss", a part of the restored data would be missing or unusable.
+            With "certificates", a repair of certificates affects clients.
         subject: the name of the affected cluster or host.
         text: a sentence that says what will happen.
         warnings: lines to show with the question of a restore, because the plan's notes only appear after the run.

@@ -38,9 +38,9 @@ def _is_omitted(step: StepReport) -> bool:
 
 
 def _plan_table(cluster: ClusterData, *, full: bool) -> RenderableType:
-    """Return the plan as a table. Equal steps that run on several hosts in parallel share a row."""
+    """Return the plan as a table."""
     rows: list[list[str | Text]] = []
-    for steps in _steps_by_row(cluster.plan):
+    for steps in steps_by_row(cluster.plan):
         step = steps[0]
         seconds = max(step.seconds for step in steps)
         duration = f" {seconds:.1f} s" if seconds >= 0.1 else ""  # noqa: PLR2004 - what one decimal shows
@@ -54,7 +54,8 @@ def _plan_table(cluster: ClusterData, *, full: bool) -> RenderableType:
     return TableView(["plan", "step", "host", "why" if any(row[-1] for row in rows) else ""], rows)
 
 
-def _steps_by_row(plan: Sequence[StepReport]) -> list[list[StepReport]]:
+def steps_by_row(plan: Sequence[StepReport]) -> list[list[StepReport]]:
+    """Return the steps in order, grouped so that equal steps on several hosts in parallel share a row."""
     rows: list[list[StepReport]] = []
     for step in plan:
         if rows and all(_share_row(step, other) for other in rows[-1]):

@@ -20,10 +20,12 @@ UNREACHED = 4
 """Exit code of `hosts` and `images`: a host was unreachable."""
 NOT_CHECKED = 4
 """Exit code if a check could not run."""
+CHANGES_PENDING = 5
+"""Exit code of a dry run that would change something, if the exit style is "changes"."""
 INTERRUPTED = 130
 """Exit code if Ctrl-C, SIGTERM or SIGHUP has left work undone: 128 plus the number of SIGINT, as usual."""
 
-ExitStyle = Literal["default", "nagios"]
+ExitStyle = Literal["default", "nagios", "changes"]
 EXIT_CODES = {
     CRITICAL_FINDINGS: "critical findings",
     USAGE: "the run was aborted",

@@ -8,6 +8,7 @@ from nornir_etcd.report.attributes import member_table
 from nornir_etcd.report.authority import authority_line
 from nornir_etcd.report.commands import WRAP_COLUMNS, command_parts, continued_lines
 from nornir_etcd.report.console import certificate_table, mesh_table
+from nornir_etcd.report.console_plan import steps_by_row
 from nornir_etcd.report.data.cluster import ClusterData
 from nornir_etcd.report.data.finding import Severity
 from nornir_etcd.report.data.run import ReportData
@@ -41,7 +42,8 @@ def to_markdown(report: ReportData) -> str:
     blocks = [f"# nornir-etcd {escape(run_name(report))}"]
     blocks += [f"**warning:** {escape(warning)}" for warning in report.warnings]
     for cluster in report.clusters:
-        blocks += _cluster_blocks(cluster, report.finished_at)
+        is_plan = report.dry_run and cluster.objects is None
+        blocks += _dry_run_blocks(cluster) if is_plan else _cluster_blocks(cluster, report.finished_at)
     if code := exit_code(report):
         blocks.append(f"**exit code {code}:** {EXIT_CODES[code]}")
     blocks.append(escape(summary_line(report)))
@@ -65,13 +67,49 @@ def markdown_table(headings: Sequence[str], rows: Iterable[Iterable[str]]) -> st
     return "\n".join(f"| {' | '.join(cells)} |" for cells in (headings, ["---"] * len(headings), *rows))
 
 
-def _cluster_blocks(cluster: ClusterData, now: datetime) -> Iterator[str]:
+def _heading(cluster: ClusterData) -> str:
     word, line = headline(cluster)
-    cause = main_line(cluster)[1]
-    yield f"## {escape(cluster.name)} {word.upper()}: {escape(line)}"
+    return f"## {escape(cluster.name)} {word.upper()}: {escape(line)}"
+
+
+def _remark_lines(cluster: ClusterData, cause: str) -> list[str]:
     lines = [f"- **{escape(reason)}**" for reason in wrong(cluster) if reason != cause]
-    lines += [f"- {escape(note)}" for note in (work_besides_problem(cluster), *cluster.notes) if note]
-    if lines:
+    return lines + [f"- {escape(note)}" for note in (work_besides_problem(cluster), *cluster.notes) if note]
+
+
+def _dry_run_blocks(cluster: ClusterData) -> Iterator[str]:
+    """Yield what a reviewer needs: problems, steps and diffs. The members are only listed if one is not healthy."""
+    cause = main_line(cluster)[1]
+    yield _heading(cluster)
+    if lines := _remark_lines(cluster, cause):
+        yield "\n".join(lines)
+    if shown := problems(cluster):
+        yield markdown_table(["finding", "what", "what to do", "check"], map(_problem_row, shown))
+    if any(member.healthy is not True and member.deployed is not False for member in cluster.members):
+        yield _member_block(cluster)
+    yield from _plan_blocks(cluster, cause)
+
+
+def _member_block(cluster: ClusterData) -> str:
+    return text_table(*member_table(cluster.members)).replace("| unhealthy |", "| **unhealthy** |")
+
+
+def _plan_blocks(cluster: ClusterData, cause: str) -> Iterator[str]:
+    if not cluster.plan:
+        return
+    yield "### Plan"
+    yield text_table(["plan", "step", "host", "why"], map(_step_row, steps_by_row(cluster.plan)))
+    yield from _failure_blocks(cluster.plan, cause)
+    for diff in step_diffs(cluster):
+        yield escape(diff.heading)
+        yield _code_block(diff.text, "diff")
+    yield from _output_blocks(cluster)
+
+
+def _cluster_blocks(cluster: ClusterData, now: datetime) -> Iterator[str]:
+    cause = main_line(cluster)[1]
+    yield _heading(cluster)
+    if lines := _remark_lines(cluster, cause):
         yield "\n".join(lines)
     shown = [problem for problem in problems(cluster) if not (cluster.diagnosis and is_diagnosed(problem.findings[0]))]
     if shown:
@@ -90,16 +128,9 @@ def _cluster_blocks(cluster: ClusterData, now: datetime) -> Iterator[str]:
     )
     yield from _object_blocks("Objects", other_groups(cluster, "all"))
     if shows_members(cluster):
-        yield text_table(*member_table(cluster.members)).replace("| unhealthy |", "| **unhealthy** |")
+        yield _member_block(cluster)
     yield from _usage_blocks(cluster.usage) if cluster.usage else ()
-    if cluster.plan:
-        yield "### Plan"
-        yield text_table(["plan", "step", "host", "why"], map(_step_row, cluster.plan))
-        yield from _failure_blocks(cluster.plan, cause)
-        for diff in step_diffs(cluster):
-            yield escape(diff.heading)
-            yield _code_block(diff.text, "diff")
-        yield from _output_blocks(cluster)
+    yield from _plan_blocks(cluster, cause)
     if not is_only_objects(cluster):
         yield from _ports_and_certificates(cluster, now)
 
@@ -196,10 +227,11 @@ def _usage_blocks(usage: UsageReport) -> Iterator[str]:
     yield from (text_table(section.headings, section.rows) for section in usage_sections(usage, full=True))
 
 
-def _step_row(step: StepReport) -> list[str]:
+def _step_row(steps: Sequence[StepReport]) -> list[str]:
+    step = max(steps, key=lambda step: step.seconds)
     why = "; ".join(filter(None, (step.detail, step.margin)))
     took = f" {duration(step.seconds)}" if step.seconds and step.action in (TASK, REBOOT) else ""
-    return [f"{step.state}{took}", step.label, step.host or "controller", why]
+    return [f"{step.state}{took}", step.label, ", ".join(step.host or "controller" for step in steps), why]
 
 
 def _failure_blocks(plan: Iterable[StepReport], cause: str) -> Iterator[str]:

@@ -75,7 +75,7 @@ def outcome_of_tasks(steps: Sequence[StepReport]) -> Outcome:
 def merge_runbook_reports(parts: Sequence[ClusterReport], notes: Sequence[str], *, reads_only: bool) -> ClusterReport:
     """Merge the parts of a user's runbook into a report with the latest members and each check's latest findings."""
     parts = _with_last_diagnosis(parts)
-    state = next(part for part in reversed(parts) if part.members)
+    state = next(part for part in reversed(parts) if part.members or part.is_retired)
     report = merge_reports(parts, state, notes)
     changed = report.changed_hosts
     # Only the merged report shows every change: the part of a user's task has no members.

@@ -247,6 +247,8 @@ def _headline_without_problems(clusters: Sequence[ClusterData]) -> str:
         return usage_sentence(usages[0]) if len(usages) == 1 else f"{count:,} keys take {size(total)}"
     members = [member for cluster in clusters for member in cluster.members]
     work = work_summary(clusters) or _general_work_phrase(clusters)
+    if all(cluster.is_retired for cluster in clusters):
+        return work_summary(clusters) or "retired: all members are absent; you can remove them from the inventory"
     if work and members and all(member.deployed is False for member in members):
         return work
     if work and all(is_only_objects(cluster) and not shows_members(cluster) for cluster in clusters):

@@ -4,6 +4,7 @@ from collections.abc import Iterable, Sequence
 
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.aborted import abort_reason
+from nornir_etcd.report.changes import is_pending
 from nornir_etcd.report.data.cluster import ClusterData, Outcome
 from nornir_etcd.report.data.finding import Finding, Severity
 from nornir_etcd.report.data.member import MemberReport
@@ -16,7 +17,7 @@ from nornir_etcd.report.diagnosis.text import (
     is_diagnosis_run,
     is_only_diagnosis,
 )
-from nornir_etcd.report.exit_codes import NAGIOS_WORDS, USAGE, ExitStyle
+from nornir_etcd.report.exit_codes import CHANGES_PENDING, NAGIOS_WORDS, USAGE, ExitStyle
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.undelete.attention import LABELS, attention_counts, is_listing, is_only_objects
 from nornir_etcd.unknown import NOT_ASKED
@@ -128,13 +129,15 @@ def nagios_status(report: ReportData) -> str:
 def exit_code(report: ReportData, style: ExitStyle = "default") -> int:
     """Return the exit code for this report.
 
-    default: `Report.exit_code`, or 2 for an aborted run. nagios: 2 if a step failed or a finding is critical; 3 if a
-        step was refused or a check could not run; 1 for warnings; otherwise 0. In both styles, unknown takes precedence
-        over a warning.
+    default: `Report.exit_code`, or 2 for an aborted run. changes: the same, but 5 instead of 0 for a dry run that would
+        change something. nagios: 2 if a step failed or a finding is critical; 3 if a step was refused or a check could
+        not run; 1 for warnings; otherwise 0. In all styles, unknown takes precedence over a warning.
     """
-    if style == "default":
-        return USAGE if abort_reason(report) else report.exit_code
-    return NAGIOS_WORDS.index(nagios_status(report))
+    if style == "nagios":
+        return NAGIOS_WORDS.index(nagios_status(report))
+    if code := USAGE if abort_reason(report) else report.exit_code:
+        return code
+    return CHANGES_PENDING if style == "changes" and report.dry_run and any(map(is_pending, report.plan)) else 0
 
 
 def run_name(report: ReportData) -> str:
@@ -161,6 +164,9 @@ def summary(report: ReportData, *, with_findings: bool = True) -> list[tuple[str
     result = health(members) + _unchecked_members(started) + changed
     if started and all(map(is_only_objects, started)):
         result = _object_total(report)
+    if retired := sum(cluster.is_retired for cluster in started):
+        others = "" if retired == len(started) else f"{result}, "
+        result = f"{others}{plural(retired, 'cluster')} retired"
     if is_diagnosis_run(report):
         result = diagnosis_total(started)
     result += f", {plural(skipped, 'cluster')} not started" if skipped else ""

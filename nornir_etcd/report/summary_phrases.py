@@ -59,6 +59,9 @@ _BY_HOSTS = {
 }
 """The phrases that count hosts, by the actions that they describe."""
 _BY_CLUSTERS = {
+    (Action.RETIRE_MEMBER,): SummaryPhrase("retire", "retired", "the cluster", "{} clusters"),
+    (Action.EXPORT_CAS,): _cluster_phrase("share", "shared", "the CAs"),
+    (Action.IMPORT_CAS,): _cluster_phrase("import", "imported", "the shared CAs"),
     (Action.COMPACT,): _cluster_phrase("compact", "compacted", "the history"),
     (Action.DISARM_NOSPACE,): _cluster_phrase("disarm", "disarmed", "the alarm NOSPACE"),
     (Action.DISARM_ALARM,): _cluster_phrase("disarm", "disarmed", "an alarm"),

@@ -13,6 +13,7 @@ from nornir_etcd.runbooks.arguments import (
     Option,
     Overrides,
     Results,
+    ReviewedPlan,
 )
 from nornir_etcd.runbooks.calling import builtin_command, run
 
@@ -29,6 +30,7 @@ def apiservers(
     hosts: Hosts = None,
     overrides: Overrides = None,
     dry_run: DryRun = None,
+    plan: ReviewedPlan = None,
     update_kubeadm_config: Annotated[
         bool, Option("Also write the members into kubeadm's configuration, so that `kubeadm upgrade` keeps them.")
     ] = False,

@@ -78,6 +78,15 @@ DryRun = Annotated[
         python="Show the plan without changing anything. None: as Nornir is configured.",
     ),
 ]
+ReviewedPlan = Annotated[
+    "Report | str | Path | None",
+    Option(
+        "Refuse unless the changes are those of this saved dry run.",
+        "FILE",
+        kind=Path | None,
+        python="The report of a dry run, or its file. The run is refused unless it would make the same changes.",
+    ),
+]
 EventListener = Annotated[
     Events | None,
     Option(

@@ -12,6 +12,7 @@ from nornir_etcd.runbooks.arguments import (
     OnExecutor,
     Overrides,
     Results,
+    ReviewedPlan,
 )
 from nornir_etcd.runbooks.calling import builtin_command, run
 from nornir_etcd.runbooks.certificate_options import Ask, Repair
@@ -29,6 +30,7 @@ def certs(
     hosts: Hosts = None,
     overrides: Overrides = None,
     dry_run: DryRun = None,
+    plan: ReviewedPlan = None,
     repair: Repair = False,
     ask: Ask = None,
     canary: Canary = 0,

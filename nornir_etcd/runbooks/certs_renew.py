@@ -14,6 +14,7 @@ from nornir_etcd.runbooks.arguments import (
     Option,
     Overrides,
     Results,
+    ReviewedPlan,
 )
 from nornir_etcd.runbooks.calling import builtin_command, run
 from nornir_etcd.runbooks.certificate_options import Ask, Repair
@@ -31,6 +32,7 @@ def certs_renew(
     hosts: Hosts = None,
     overrides: Overrides = None,
     dry_run: DryRun = None,
+    plan: ReviewedPlan = None,
     within: Annotated[
         int | str | None,
         Option(

@@ -14,6 +14,7 @@ from nornir_etcd.runbooks.arguments import (
     Option,
     Overrides,
     Results,
+    ReviewedPlan,
 )
 from nornir_etcd.runbooks.calling import builtin_command, run
 
@@ -30,6 +31,7 @@ def certs_rotate_ca(
     hosts: Hosts = None,
     overrides: Overrides = None,
     dry_run: DryRun = None,
+    plan: ReviewedPlan = None,
     accept_downtime: AcceptDowntime = False,
     clients_trust_new: Annotated[bool, Option("Confirm that all clients trust the new CA.")] = False,
     clients_use_new: Annotated[bool, Option("Confirm that all clients use certificates of the new CA.")] = False,

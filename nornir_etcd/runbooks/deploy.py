@@ -17,6 +17,7 @@ from nornir_etcd.runbooks.arguments import (
     Option,
     Overrides,
     Results,
+    ReviewedPlan,
 )
 from nornir_etcd.runbooks.calling import builtin_command, run
 from nornir_etcd.runbooks.membership_options import UpdateApiserver
@@ -34,6 +35,7 @@ def deploy(
     hosts: Hosts = None,
     overrides: Overrides = None,
     dry_run: DryRun = None,
+    plan: ReviewedPlan = None,
     accept_downtime: AcceptDowntime = False,
     accept_no_margin: AcceptNoMargin = False,
     accept_empty: Annotated[bool, Option("Start an empty cluster although it has backups.")] = False,

@@ -14,6 +14,7 @@ from nornir_etcd.runbooks.arguments import (
     Option,
     Overrides,
     Results,
+    ReviewedPlan,
 )
 from nornir_etcd.runbooks.calling import builtin_command, run
 
@@ -33,6 +34,7 @@ def maintain(
     hosts: Hosts = None,
     overrides: Overrides = None,
     dry_run: DryRun = None,
+    plan: ReviewedPlan = None,
     accept_downtime: AcceptPause = False,
     accept_restart: AcceptRestart = False,
     canary: Canary = 0,

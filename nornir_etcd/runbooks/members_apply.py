@@ -9,6 +9,7 @@ from nornir_etcd.runbooks.arguments import (
     AcceptNoMargin,
     Batch,
     Canary,
+    Confirm,
     DryRun,
     EventListener,
     Hosts,
@@ -17,6 +18,7 @@ from nornir_etcd.runbooks.arguments import (
     Option,
     Overrides,
     Results,
+    ReviewedPlan,
 )
 from nornir_etcd.runbooks.calling import builtin_command, run
 from nornir_etcd.runbooks.membership_options import UpdateApiserver
@@ -34,6 +36,7 @@ def members_apply(
     hosts: Hosts = None,
     overrides: Overrides = None,
     dry_run: DryRun = None,
+    plan: ReviewedPlan = None,
     accept_downtime: AcceptDowntime = False,
     accept_no_margin: AcceptNoMargin = False,
     repair: Annotated[
@@ -50,6 +53,7 @@ def members_apply(
         ),
     ] = (),
     update_apiserver: UpdateApiserver = None,
+    confirm: Confirm = None,
     ask: Annotated[
         Callable[[str], bool] | None,
         Option("", python="Called with a question before such a member is removed, if `repair` is not set."),
@@ -66,5 +70,7 @@ def members_apply(
     Makes one change at a time and checks the quorum before each. New members join as learners and are promoted when
     they have caught up. A learner that does not start is removed again. API servers on the hosts get the new endpoints
     before a member that they use is removed. To continue an interrupted run, run the same command again.
+
+    If all members are absent, retires the cluster after a last backup. That needs the cluster's name as confirmation.
     """
     return run(members_apply, locals())

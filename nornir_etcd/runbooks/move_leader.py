@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.runbooks.arguments import DryRun, EventListener, Hosts, Option, Overrides
+from nornir_etcd.runbooks.arguments import DryRun, EventListener, Hosts, Option, Overrides, ReviewedPlan
 from nornir_etcd.runbooks.calling import builtin_command, run
 
 if TYPE_CHECKING:
@@ -22,6 +22,7 @@ def move_leader(
     hosts: Hosts = None,
     overrides: Overrides = None,
     dry_run: DryRun = None,
+    plan: ReviewedPlan = None,
     events: EventListener = None,
 ) -> "Report":
     """Make another member the leader, without an election.

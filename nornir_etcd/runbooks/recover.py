@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Annotated
 
 from nornir_etcd.runbooks.argument_values import parse_names
-from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides
+from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides, ReviewedPlan
 from nornir_etcd.runbooks.calling import builtin_command, run
 
 if TYPE_CHECKING:
@@ -21,6 +21,7 @@ def recover(
     hosts: Hosts = None,
     overrides: Overrides = None,
     dry_run: DryRun = None,
+    plan: ReviewedPlan = None,
     lost: Annotated[
         "str | Host | Iterable[str | Host]",
         Option(

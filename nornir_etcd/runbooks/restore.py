@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides
+from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides, ReviewedPlan
 from nornir_etcd.runbooks.calling import builtin_command, run
 
 if TYPE_CHECKING:
@@ -19,6 +19,7 @@ def restore(
     hosts: Hosts = None,
     overrides: Overrides = None,
     dry_run: DryRun = None,
+    plan: ReviewedPlan = None,
     backup: Annotated[
         str | None,
         Option(

@@ -5,7 +5,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides
+from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides, ReviewedPlan
 from nornir_etcd.runbooks.calling import builtin_command, run
 
 if TYPE_CHECKING:
@@ -34,6 +34,7 @@ def undelete(
     hosts: Hosts = None,
     overrides: Overrides = None,
     dry_run: DryRun = None,
+    plan: ReviewedPlan = None,
     source: Annotated[
         str | Path | None,
         Option(

@@ -16,6 +16,7 @@ from nornir_etcd.runbooks.arguments import (
     Overrides,
     Pause,
     Results,
+    ReviewedPlan,
 )
 from nornir_etcd.runbooks.calling import builtin_command, run
 
@@ -32,6 +33,7 @@ def upgrade(
     hosts: Hosts = None,
     overrides: Overrides = None,
     dry_run: DryRun = None,
+    plan: ReviewedPlan = None,
     accept_downtime: AcceptDowntime = False,
     to: Annotated[
         str | None,

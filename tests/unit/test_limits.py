@@ -19,7 +19,7 @@ MIB = 2**20
 CAPPED = """
 import gc, json, os, resource, sys
 from nornir_etcd.cli.main import main
-import nornir_etcd.cli.saved_report, nornir_etcd.engine.nornir_config, nornir_etcd.runbooks.commands.saved_usage
+import nornir_etcd.report.saved, nornir_etcd.engine.nornir_config, nornir_etcd.runbooks.commands.saved_usage
 import nornir_etcd.ansible.playbook, nornir_etcd.cli.progress, nornir_etcd.util.yaml_document
 
 gc.freeze()

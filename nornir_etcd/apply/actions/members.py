@@ -102,6 +102,17 @@ def _clear_member(task: Task, work: StepWork) -> Result:
 
 
 @carries_out(
+    Action.RETIRE_MEMBER,
+    needs="all members are absent in the inventory, and no API server uses the cluster",
+    proof="no etcd runs; its manifest or unit, certificates and data directory are gone",
+    undo="set etcd_member to present, and restore the last backup; the data directory is kept under another name",
+)
+def _retire_member(task: Task, work: StepWork) -> Result:
+    """Stop the member of a cluster that ends. Delete its definition and certificates, and rename its data directory."""
+    return clear_member(task, work.cluster, work.observation, certificates=True)
+
+
+@carries_out(
     Action.SET_DATA_ASIDE,
     needs="the other members are a quorum",
     proof="no etcd runs, and the data directory is gone from its place",

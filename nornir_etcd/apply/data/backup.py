@@ -168,7 +168,8 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
         if (tunnel := existing_tunnel(task.host)) and (trouble := tunnel.last_error()):
             raise trouble from error
         raise
-    removed, problems = _prune(store, cluster.name, RetentionPolicy.from_settings(settings))
+    policy = RetentionPolicy.from_settings(settings)
+    removed, problems = ((), ()) if cluster.is_retiring else _prune(store, cluster.name, policy)
     saved = SavedBackup(manifest, store.place, (*notes, *problems), removed, cluster.has_mutual_tls, problems)
     return Result(task.host, changed=True, diff=saved.diff, result=saved)
 

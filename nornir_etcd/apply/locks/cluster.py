@@ -120,6 +120,12 @@ class ClusterLocks(NamedTuple):
             seconds = settings.etcd_start_timeout + settings.etcd_health_timeout + seconds_to_read(state.database_bytes)
             self.etcd.announce_restart(members, seconds + extra_seconds)
 
+    def record(self, line: bytes) -> None:
+        """Append a line to the history on each host that is still locked."""
+        for lock in list(self.hosts.values()):
+            if not lock.lost():
+                lock.send(line)
+
     def take_again(self, host: str) -> None:
         """Take a host's lock again if it was lost, as in a reboot. Meanwhile, the remaining locks kept other runs out.
 

@@ -71,12 +71,17 @@ def holder_for_this_run(runbook: str, hosts: tuple[str, ...]) -> Holder:
         runbook: the runbook that it runs.
         hosts: addresses of the hosts whose locks it takes.
     """
+    now = datetime.now(tz=timezone.utc)
+    return Holder("@".join(this_user_and_machine()), os.getpid(), runbook, now, hosts, secrets.token_hex(8))
+
+
+def this_user_and_machine() -> tuple[str, str]:
+    """Return the names of the user and the machine that run this program."""
     try:
         user = getpass.getuser()
     except (KeyError, OSError):  # The user ID has no name, as in some containers.
         user = str(os.geteuid())
-    now = datetime.now(tz=timezone.utc)
-    return Holder(f"{user}@{os.uname().nodename}", os.getpid(), runbook, now, hosts, secrets.token_hex(8))
+    return user, os.uname().nodename
 
 
 def read_holder(text: str) -> Holder | str:

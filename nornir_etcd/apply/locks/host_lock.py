@@ -16,6 +16,7 @@ from nornir.core.inventory import Host
 
 from nornir_etcd.apply.locks.holder import LockValidity, now
 from nornir_etcd.exceptions import CommandFailed
+from nornir_etcd.model.history import HISTORY_FILE, MAX_FILE_BYTES
 from nornir_etcd.ssh.result import missing_command_error
 from nornir_etcd.ssh.run import start_script
 from nornir_etcd.util.shell_scripts import load_scripts
@@ -49,6 +50,7 @@ class HostLock:
         self._hold = hold
         self._sent: deque[float] = deque()  # send times of the signals that the host has not echoed yet
         self._receiving = threading.Lock()
+        self._sending = threading.Lock()
 
     def sign(self) -> None:
         """Send a keep-alive signal. Only one thread may call this."""
@@ -56,8 +58,13 @@ class HostLock:
         if self._hold.ended:
             return
         self._sent.append(now())
+        self.send(_SIGNAL)
+
+    def send(self, line: bytes) -> None:
+        """Send a line without waiting. The host appends it to its history, unless it is a signal."""
         try:
-            self._channel.sendall(_SIGNAL)
+            with self._sending:
+                self._channel.sendall(line)
         except OSError:
             self._hold.end("the SSH session broke")
 
@@ -105,7 +112,14 @@ def take_host_lock(host: Host, config: Config, note: str, *, seconds: int, folde
         RemoteError: see `run_script`.
     """
     sent = now()
-    script = load_scripts("apply/locks/host_lock.sh", folder=folder, seconds=seconds, note=note)
+    script = load_scripts(
+        "apply/locks/host_lock.sh",
+        folder=folder,
+        seconds=seconds,
+        note=note,
+        history=HISTORY_FILE,
+        history_bytes=MAX_FILE_BYTES,
+    )
     channel, line = start_script(host, config, script, deadline=DEADLINE_SECONDS, purpose="lock the host")
     state, _, details = line.decode(errors="replace").partition(" ")
     if state == "taken":

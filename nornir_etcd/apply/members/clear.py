@@ -111,7 +111,7 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
         identified=member.has_data,
         stamp=time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()),
         kept=unneeded_pki_files(member) if certificates and paths.foreign else (),
-        client_files=_unused_client_files(member) if certificates else (),
+        client_files=_unused_client_files(member, cluster) if certificates else (),
     )
     if not is_dry_run:
         if paths.foreign and member.definition is not None:
@@ -159,10 +159,11 @@ def _removable_files(member: MemberState) -> tuple[str, ...]:
     return tuple(name for name in CERTIFICATE_FILE_NAMES if name not in etcd_files_in_use(member))
 
 
-def _unused_client_files(member: MemberState) -> tuple[str, ...]:
-    """Return the files that `deploy` has placed in advance for an API server, if the host has none."""
+def _unused_client_files(member: MemberState, cluster: Cluster) -> tuple[str, ...]:
+    """Return the files that `deploy` has placed for an API server, in advance or in a cluster that ends."""
     paths = member.paths
-    if paths.foreign or member.settings.etcd_ca != "intermediate" or member.host.apiserver is not None:
+    is_ours = not paths.foreign and (member.settings.etcd_ca == "intermediate" or cluster.is_retiring)
+    if not is_ours or member.host.apiserver is not None:
         return ()
     return paths.apiserver_key, paths.apiserver_certificate
 

@@ -12,10 +12,10 @@ from nornir.core.inventory import Host
 from nornir_etcd.cli import last_run, prompts
 from nornir_etcd.cli.options import CommonOptions, source_file, split_pairs
 from nornir_etcd.cli.parameters import declared_options
-from nornir_etcd.cli.saved_report import read_report
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.events import EventFile
 from nornir_etcd.report.model import Report
+from nornir_etcd.report.saved import read_report
 from nornir_etcd.runbooks.arguments import read_arguments
 
 _Answer = TypeVar("_Answer")
@@ -43,7 +43,7 @@ def arguments_for(
     get = values.get
     parameters = signature(runbook).parameters
     arguments = {**values, **unset, **paths} | {
-        "hosts": _selected_hosts(nr, get("hosts") or [], session.filters),
+        "hosts": selected_hosts(nr, get("hosts") or [], session.filters),
         "overrides": dict(split_pairs("--set", get("overrides"))),
         "events": EventFile(path) if (path := get("events")) else None,
         "ask": _with_progress_paused(nr, prompts.confirm) if can_ask else None,
@@ -87,7 +87,7 @@ def _with_progress_paused(nr: Nornir, ask: Callable[[str], _Answer]) -> Callable
     return ask_alone
 
 
-def _selected_hosts(nr: Nornir, names: list[str], filters: list[str] | None) -> list[str] | None:
+def selected_hosts(nr: Nornir, names: list[str], filters: list[str] | None) -> list[str] | None:
     """Return the hosts that --hosts and --filter select, or None if neither option was given.
 
     Unknown names are kept, so that the runbook reports them.

@@ -9,11 +9,11 @@ from traceback import clear_frames
 from typing import Literal
 
 from nornir_etcd.cli import prompts
-from nornir_etcd.cli.saved_report import read_report
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, one_line
 from nornir_etcd.report.diff import differences, differences_to_json, got_worse, to_text
 from nornir_etcd.report.document import report_schema
 from nornir_etcd.report.model import Report
+from nornir_etcd.report.saved import read_report
 from nornir_etcd.util import textfile
 
 

@@ -141,6 +141,7 @@ class ClusterData(Part):
         list[ControlReport], Field(description="The recommendations of the CIS benchmark that --check has selected")
     ] = []
     diagnosis: Annotated[DiagnosisReport | None, Field(description="What diagnose has measured; otherwise null")] = None
+    is_retired: Annotated[bool, Field(description="Whether all members are absent, and none is left")] = False
     runbook_files: Annotated[
         list[str], Field(description="The workspace's files that ran in place of built-in runbooks")
     ] = []

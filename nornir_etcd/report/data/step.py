@@ -41,6 +41,7 @@ class StepReport(Part):
     proof: Annotated[str, Field(description="What shows that it has worked")]
     undo: Annotated[str, Field(description="How to undo it")]
     diff: Annotated[str, Field(description="What it changes")] = ""
+    target: Annotated[str, Field(description="What it aims at, beyond the diff. `--plan` compares both")] = ""
     status: Annotated[StepStatus, Field(description="Its result")] = StepStatus.PLANNED
     started_at: Annotated[Time | None, Field(description="When it began; null if it was not started")] = None
     seconds: Annotated[float, Field(ge=0.0, description="How long it took")] = 0.0

@@ -15,6 +15,7 @@ from nornir_etcd.plan.members.apiservers import with_marks_removed
 from nornir_etcd.plan.members.planner import Removal, plan_members
 from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
 from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged, read_kubeadm_if_needed
+from nornir_etcd.runbooks.commands.retirement import retirement_command
 
 
 def members_apply_command(removal: Removal, endpoints: EndpointOptions) -> Command:
@@ -37,6 +38,7 @@ def members_apply_command(removal: Removal, endpoints: EndpointOptions) -> Comma
         checks=SUBJECTS,
         notes=(apiserver_lines, kubespray_inventory_notes),
         instead=membership_instructions,
+        retires=retirement_command(removal),
     )
 
 

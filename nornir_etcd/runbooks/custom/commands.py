@@ -20,7 +20,7 @@ from nornir_etcd.runbooks.arguments import read_arguments
 from nornir_etcd.runbooks.calling import describe_call
 from nornir_etcd.runbooks.custom.session import RunbookSession
 
-_RUNBOOK_ARGUMENTS = ("dry_run", "events", "executor", "results", "canary", "batch", "max_failures")
+_RUNBOOK_ARGUMENTS = ("dry_run", "plan", "events", "executor", "results", "canary", "batch", "max_failures")
 """The arguments that apply to a whole runbook, and so cannot be passed to a single command in it."""
 
 
@@ -49,6 +49,7 @@ def bind_command(
     parameters = signature(function).parameters if hasattr(function, "command_name") else ()
     inherited = {name: value for name, value in session.shared.items() if name in parameters}
     command = describe_call(function, session.nr, **{**inherited, **arguments})
+    command = command.for_cluster(session.cluster)
     if called and is_called and called.adjust:
         command = called.adjust(command)
     run = session.run

@@ -28,6 +28,7 @@ from nornir_etcd.runbooks.arguments import (
     Overrides,
     Pause,
     Results,
+    ReviewedPlan,
 )
 from nornir_etcd.runbooks.calling import with_arguments
 
@@ -50,6 +51,7 @@ def _changing_signature(
     hosts: Hosts = None,
     overrides: Overrides = None,
     dry_run: DryRun = None,
+    plan: ReviewedPlan = None,
     accept_downtime: Annotated[
         bool, Option("Allow stopping a cluster of one or two members, or the last API server.")
     ] = False,

@@ -11,8 +11,10 @@ from nornir_etcd.engine.absence import read_absence
 from nornir_etcd.engine.changes import LOCK_RETRY_SECONDS, hold_locks, refusal_for_hold
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.reading import read_cluster
+from nornir_etcd.engine.recording import Recording
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.exceptions import LocksRefused
+from nornir_etcd.model.history import Ending
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.unfinished import ALL_WORK, ROLLOUTS
 from nornir_etcd.plan import guards
@@ -191,6 +193,7 @@ def _hold_locks(session: RunbookSession, situation: Situation, locks: Locks) -> 
                 session.locks = stack.enter_context(hold_locks(situation, locks))
                 session.applied.notes += session.locks.notes
                 situation.announce("locked")
+                stack.enter_context(_recorded(session, Recording(situation, session.locks)))
             except LocksRefused as error:  # noqa: PERF203 - it waits for seconds anyway
                 if monotonic() >= deadline or session.run.interrupted():
                     raise session.refuse(*Refusal.all_of("lock.failed", error)) from error
@@ -199,3 +202,16 @@ def _hold_locks(session: RunbookSession, situation: Situation, locks: Locks) -> 
             yield
         finally:
             session.locks = None
+
+
+@contextmanager
+def _recorded(session: RunbookSession, recording: Recording) -> Iterator[None]:
+    """Record the steps of the block on the hosts. An exception in the user's loop arrives here like a `break`."""
+    earlier = len(session.steps)
+    outcome: Ending = "stopped"
+    recording.begin()
+    try:
+        yield
+        outcome = "stopped" if session.is_stopped else "done"
+    finally:
+        recording.end(session.steps[earlier:], "failed" if session.has_failed else outcome)

@@ -139,7 +139,7 @@ def _final_report(session: RunbookSession) -> ClusterReport:
     degradation = ""
     is_changed = session.is_stale and not session.run.dry_run
     has_failed_at_work = session.has_failed and session.first_state is not None
-    if is_changed or has_failed_at_work or not any(part.members for part in parts):
+    if is_changed or has_failed_at_work or not any(part.members or part.is_retired for part in parts):
         parts = [part.model_copy(update={"findings": [], "hidden": []}) if is_changed else part for part in parts]
         situation = read_members(session)
         if session.first_state is not None and not session.has_failed:

@@ -127,6 +127,11 @@ class RunbookSession:
         return Inventory(Hosts({**whole.hosts, **self.nr.inventory.hosts}), whole.groups, whole.defaults)
 
     @property
+    def steps(self) -> list[StepReport]:
+        """All steps so far."""
+        return [*(step for part in self.parts for step in part.plan), *self.applied.steps]
+
+    @property
     def has_failed(self) -> bool:
         """Whether a step has failed, or something was refused."""
         return self.applied.failed or any(part.stopped for part in self.parts)
@@ -158,9 +163,8 @@ class RunbookSession:
         return self.locks.lost_for_clean_up() if self.is_cleaning_up else self.locks.lost()
 
     def _failures(self) -> int:
-        steps = (*self.applied.steps, *(step for part in self.parts for step in part.plan))
         others = sum(len(part.refusals) + bool(part.error) for part in self.parts)
-        return others + sum(step.status is StepStatus.FAILED for step in steps)
+        return others + sum(step.status is StepStatus.FAILED for step in self.steps)
 
     def _has_ended(self, *, reading_continues: bool) -> bool:
         may_fail = reading_continues and self.reads_only

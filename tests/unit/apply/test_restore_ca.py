@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from nornir_etcd.apply.data.restore_ca import _replace_files
 from nornir_etcd.pki import keys
 from nornir_etcd.signers import private_files
+from nornir_etcd.signers.replacement import replace_cas
 from nornir_etcd.signers.store import CertificateStore
 from tests.unit.builders import authority, more_authorities
 
@@ -39,10 +39,10 @@ def test_the_former_ca_is_never_lost(names: tuple[str, str], tmp_path: Path, mon
         with monkeypatch.context() as patch, suppress(KilledError):
             patch.setattr(Path, "rename", rename)
             patch.setattr(Path, "replace", rename)
-            _replace_files(folder, new, folder / "former-1")
+            replace_cas(folder, new)
         is_finished = CertificateStore(folder).read().ca.certificate == ca.pem
         if not is_finished:
-            _replace_files(folder, new, folder / "former-2")
+            replace_cas(folder, new)
         assert {name: (folder / name).read_bytes() for name in (*new, "other")} == new | {"other": b"x"}
         assert set(old.values()) <= {path.read_bytes() for path in folder.glob("former-*/*")}
         if is_finished:

@@ -7,7 +7,6 @@ import json
 from contextlib import redirect_stdout
 from typing import TYPE_CHECKING
 
-from nornir_etcd.cli.saved_report import read_report
 from nornir_etcd.etcd import metrics
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.console import print_report
@@ -17,6 +16,7 @@ from nornir_etcd.report.growth import with_growth
 from nornir_etcd.report.json_text import to_json, to_json_lines
 from nornir_etcd.report.news import news
 from nornir_etcd.report.outputs import RENDERERS
+from nornir_etcd.report.saved import read_report
 from tests.unit.parsers.disks import as_path
 from tests.unit.parsers.reader import Reader
 from tests.unit.parsers.texts import DATA

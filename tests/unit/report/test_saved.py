@@ -13,10 +13,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.cli.saved_report import read_report
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.document import to_json, to_json_lines
 from nornir_etcd.report.model import Report
+from nornir_etcd.report.saved import read_report
 from tests.effort import examples
 from tests.mentions import Mentions
 from tests.unit.backups.snapshots import S390X

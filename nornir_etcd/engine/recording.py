@@ -1,0 +1,72 @@
+"""Leaves the record of a run on the hosts. It travels with the signals of the host locks, and needs no answer."""
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from datetime import datetime, timezone
+
+from nornir_etcd.apply.locks.cluster import ClusterLocks
+from nornir_etcd.apply.locks.holder import this_user_and_machine
+from nornir_etcd.engine.situation import Situation
+from nornir_etcd.model.history import Ending, Record
+from nornir_etcd.report.changes import is_pending
+from nornir_etcd.report.model import StepReport, StepStatus
+from nornir_etcd.util.git import commit_of
+from nornir_etcd.workspace import workspace_folder
+
+_MAX_COMMAND_CHARACTERS = 200
+
+
+@dataclass
+class Recording:
+    """The record of the changes that a run makes while it holds a cluster's locks.
+
+    Attributes:
+        situation: any reading of the cluster in this run.
+        locks: the locks that the run holds.
+        begun: the first record; None until `begin` is called.
+    """
+
+    situation: Situation
+    locks: ClusterLocks
+    begun: Record | None = None
+
+    def begin(self, planned: Iterable[StepReport] = ()) -> None:
+        """Record that changes begin, unless that is done."""
+        if self.begun:
+            return
+        run = self.situation.run
+        user, machine = this_user_and_machine()
+        commit, dirty = commit_of(workspace_folder(self.situation.nr.inventory.defaults.data))
+        # Any value but the version may be a secret.
+        overrides = (run.options.overrides or {}).items()
+        settings = [f"{name}={value if name == 'etcd_version' else '...'}" for name, value in overrides]
+        self.begun = Record(
+            run=run.id,
+            at=datetime.now(tz=timezone.utc),
+            cluster=self.situation.cluster.name,
+            user=user,
+            machine=machine,
+            command=" --set ".join((run.name, *settings))[:_MAX_COMMAND_CHARACTERS],
+            commit=commit,
+            dirty=dirty,
+            reviewed=bool(run.reviewed),
+            changes=_hosts_by_action(filter(is_pending, planned)),
+            outcome="begun",
+        )
+        self.locks.record(self.begun.line())
+
+    def end(self, steps: Iterable[StepReport], outcome: Ending) -> None:
+        """Record what these steps have changed and how the work has ended, if it has begun."""
+        if self.begun:
+            # A step that has failed may have done a part of its work.
+            changed = (step for step in steps if step.changed or (step.status is StepStatus.FAILED and step.started_at))
+            fields = {"at": datetime.now(tz=timezone.utc), "changes": _hosts_by_action(changed), "outcome": outcome}
+            self.locks.record(self.begun.model_copy(update=fields).line())
+
+
+def _hosts_by_action(steps: Iterable[StepReport]) -> dict[str, tuple[str, ...]]:
+    """Return the hosts of the steps by their labels. A step's reason is left out: it may be a user's shell command."""
+    hosts: dict[str, set[str]] = {}
+    for step in steps:
+        hosts.setdefault(step.label, set()).update(filter(None, [step.host]))
+    return {label: tuple(sorted(names)) for label, names in hosts.items()}

@@ -1,0 +1,136 @@
+"""Plans the end of a cluster whose members are all `absent`.
+
+All members stop together, so no quorum is needed at any point, and the same command continues an interrupted run. The
+data stays on the hosts under another name.
+"""
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from nornir_etcd.exceptions import argument
+from nornir_etcd.model.apiserver import ApiServer
+from nornir_etcd.model.clients import ConnectedClients
+from nornir_etcd.model.cluster import quorum
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.paths import CA, CERTIFICATE, KEY
+from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.pki.store_content import StoreContent
+from nornir_etcd.plan import guards, live
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.apiserver.reliance import apiserver_on, endpoint_lists, etcd_files_in_use
+from nornir_etcd.plan.certificates.clients import client_notes
+from nornir_etcd.plan.data.backup import snapshot_sender
+from nornir_etcd.plan.desired import DesiredState
+from nornir_etcd.plan.members.data_directory import MOVE_AWAY, describe_contents
+from nornir_etcd.plan.members.planner import Removal
+from nornir_etcd.plan.step import Consent, Plan, Step, steps
+from nornir_etcd.unknown import Maybe, Unknown
+
+
+class LeasedApiServers(NamedTuple):
+    """The addresses of the API servers that hold a lease in the cluster, wherever they run."""
+
+    addresses: Maybe[tuple[str, ...]] = ()
+
+
+def has_remains(member: MemberState) -> bool:
+    """Whether a host still has a member or its files. If the host was not read, only an answer of etcd counts."""
+    if member.host.error is not None:
+        return member.status is not None or member.endpoint.client_port is True
+    paths = member.paths
+    unused = () if paths.foreign else {CERTIFICATE, KEY, CA} - etcd_files_in_use(member)
+    has_files = member.has_definition or any(member.host.has(f"{paths.etcd}/{name}") for name in unused)
+    return (
+        has_files or _runs(member) or isinstance(member.data, Unknown) or member.data.state not in {"absent", "empty"}
+    )
+
+
+def is_retired(state: ClusterState) -> bool:
+    """Whether all members are absent, and nothing shows that one is left."""
+    return state.cluster.is_retiring and not any(map(has_remains, state.members))
+
+
+def plan_retirement(desired: DesiredState, state: ClusterState, _store: StoreContent) -> Plan:
+    """Plan a last backup, and then to clear all hosts."""
+    if refusals := tuple(_unclear_hosts(desired, state)):
+        return Plan(refusals=refusals, final=True)
+    remaining = list(filter(has_remains, state.members))
+    if not remaining:
+        return Plan()
+    in_place = guards.unknown_start(desired, state) if all(member.has_definition for member in state.members) else ()
+    if refusals := (*in_place, *_users(desired, state), *_unclear_members(state)):
+        return Plan(refusals=refusals, final=True)
+    sender = snapshot_sender(state, desired.scope) if state.phase == "live" else ""
+    backup = ((Step(sender, Action.SAVE_BACKUP, "the cluster's last backup"),),) if sender else ()
+    clearing = steps(remaining, Action.RETIRE_MEMBER, "all members are absent: the cluster ends")
+    saved = "after a last backup" if sender else "without a last backup, because no quorum answers"
+    text = f"all members stop for good, {saved}; their data is renamed, and their certificates are removed"
+    clients = tuple(client_notes(desired.find(ConnectedClients), state, ()))
+    kept = "its backups, the files on this machine, and the renamed data on the hosts stay until you delete them"
+    return Plan((*backup, clearing), notes=(*clients, kept), consents=(Consent("restore", state.name, text, clients),))
+
+
+def _runs(member: MemberState) -> bool:
+    return member.host.container is not None and member.host.container.running
+
+
+def _unclear_hosts(desired: DesiredState, state: ClusterState) -> Iterator[Refusal]:
+    if desired.get(Removal).purge:
+        remedy = f"leave out {argument('purge')}"
+        yield Refusal("retirement.purge", state.name, "the data of a whole cluster is never deleted", remedy=remedy)
+    if unselected := sorted({member.name for member in state.members} - desired.scope):
+        fault = f"a cluster is retired as a whole, and the selection leaves out {', '.join(unselected)}"
+        yield Refusal("selection.partial", state.name, fault, remedy="select all its hosts")
+    for member in state.members:
+        if member.host.error is not None:
+            yield member.host.unreadable
+        elif isinstance(member.data, Unknown):
+            yield Refusal("data.unreadable", member.name, f"its data directory is unreadable: {member.data.reason}")
+
+
+def _users(desired: DesiredState, state: ClusterState) -> Iterator[Refusal]:
+    """Yield a refusal for each API server that uses the cluster, or may use it."""
+    remedy = "stop it for good or give it another etcd, or set etcd_member to present again"
+    lists = endpoint_lists(state)
+    local = []
+    for member in state.members:
+        apiserver = apiserver_on(member)
+        if isinstance(apiserver, Unknown):
+            yield Refusal("retirement.in_use", member.name, f"an API server may use it: {apiserver.reason}")
+        elif isinstance(apiserver, ApiServer) and any(endpoints.hosts_by_url for endpoints in lists[member.name]):
+            local.append(member.name)
+    addresses = desired.get(LeasedApiServers).addresses
+    if local:
+        yield Refusal("retirement.in_use", state.name, f"an API server on {', '.join(local)} uses it", remedy=remedy)
+    elif isinstance(addresses, Unknown):
+        yield Refusal("retirement.in_use", state.name, f"an API server may use it: {addresses.reason}")
+    elif addresses:
+        problem = f"an API server at {', '.join(addresses)} uses it"
+        yield Refusal("retirement.in_use", state.name, problem, remedy=f"{remedy}; its lease ends 15 s after it")
+
+
+def _unclear_members(state: ClusterState) -> Iterator[Refusal]:
+    """Yield a refusal if the hosts may not be exactly this cluster, or if it may serve without our seeing that."""
+    ids = [
+        data.cluster_id for member in state.members if member.has_data and not isinstance(data := member.data, Unknown)
+    ]
+    cluster_id = state.cluster_id or max(ids, key=ids.count, default=0)
+    for member in state.members:
+        data = member.data
+        if not isinstance(data, Unknown) and (
+            data.state == "other" or (member.has_data and data.cluster_id != cluster_id)
+        ):
+            fault = f"its data directory holds data that is not this cluster's: {describe_contents(data)}"
+            yield Refusal("data.foreign", member.name, fault, remedy=MOVE_AWAY)
+    known = {entry.id for member in state.members if (entry := state.owner_of_data(member) or member.entry)}
+    is_minority = sum(voter.id in known for voter in state.voters) < quorum(len(state.voters))
+    for entry in live.entries_of(state):
+        if entry.id not in known and (entry.runs or is_minority):
+            problem = f"member {entry.label} ({', '.join(entry.peer_urls)}) is not in the inventory, and would stay"
+            yield Refusal("member.unlisted", state.name, problem, remedy="add its host, with `etcd_member: absent`")
+    silent = [member.name for member in state.members if _runs(member) and member.status is None]
+    if state.phase != "live" and 2 * len(silent) > len(ids):
+        problem = f"etcd runs on {', '.join(silent)} and does not answer, so it cannot be backed up"
+        remedy = "`nornir-etcd verify` shows why; if it cannot be repaired, stop etcd there by hand"
+        yield Refusal("etcd.unreachable", state.name, problem, remedy=remedy)

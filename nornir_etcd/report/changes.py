@@ -1,0 +1,83 @@
+"""Reduces a plan to what it changes in a cluster, so that two plans can be compared.
+
+The order of the steps does not count, nor does what only prepares a change. Both depend on which member leads, on what
+is cached, and on the copy of the workspace.
+"""
+
+from collections import Counter
+from collections.abc import Collection, Iterable
+from typing import NamedTuple
+
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.report.data.step import REBOOT, TASK, TEST_RESTORE_ACTION, StepReport, StepStatus
+
+_ONLY_COPY = {TEST_RESTORE_ACTION, *(action.value for action in Action if not action.changes)}
+_ONLY_PREPARE = {Action.MOVE_LEADER, Action.PULL_IMAGE, Action.ISSUE_CLIENT, Action.IMPORT_CAS, Action.EXPORT_CAS}
+_ON_ANY_HOST = {
+    *(action for action in Action if action.touches == "etcd"),
+    Action.REHEARSE_UPGRADE,
+    Action.COMPACT,
+    Action.DISARM_NOSPACE,
+    Action.WRITE_OBJECTS,
+}
+"""The actions that concern the whole cluster, and run on whichever host suits."""
+
+
+class Change(NamedTuple):
+    """What a step changes, and how. `host` is empty if that does not matter."""
+
+    host: str
+    action: str
+    target: str
+    diff: str
+
+    def __str__(self) -> str:
+        return f"{self.action} on {self.host}" if self.host else self.action
+
+
+def is_pending(step: StepReport) -> bool:
+    """Return whether a step of a dry run would change something. A backup or a wait would not."""
+    return step.status is StepStatus.PLANNED and step.action not in _ONLY_COPY
+
+
+def changes_in(steps: Iterable[StepReport]) -> frozenset[Change]:
+    """Return the changes that the steps of a dry run would make to a cluster."""
+    changes = set()
+    for step in steps:
+        is_change = is_pending(step) and step.action not in _ONLY_PREPARE
+        # An upgrade without its rehearsal is not done in the same way.
+        if is_change or step.action == Action.REHEARSE_UPGRADE:
+            host = "" if step.action in _ON_ANY_HOST else step.host
+            is_users = step.action in {TASK, REBOOT}
+            changes.add(Change(host, step.title, step.reason if is_users else step.target, step.diff))
+    return frozenset(changes)
+
+
+def differences(reviewed: Collection[Change], present: Collection[Change]) -> list[str]:
+    """Return a phrase for each difference between two sets of changes. Equal phrases for several hosts are joined."""
+    dropped = {str(change): change for change in sorted(reviewed) if change not in present}
+    hosts: dict[tuple[str, str], list[str]] = {}
+    for change in sorted(change for change in present if change not in reviewed):
+        former = dropped.pop(str(change), None)
+        phrase = _difference(former, change) if former else "is not in the plan"
+        hosts.setdefault((change.action, phrase), []).append(change.host)
+    for change in dropped.values():
+        hosts.setdefault((change.action, "is in the plan, and would not be done"), []).append(change.host)
+    return [
+        f"{Change(', '.join(filter(None, names)), action, '', '')} {text}" for (action, text), names in hosts.items()
+    ]
+
+
+def _difference(former: Change, change: Change) -> str:
+    if former.diff == change.diff:
+        return f"is for '{change.target}', and in the plan for '{former.target}'"
+    planned, lines = (Counter(_changed_lines(diff)) for diff in (former.diff, change.diff))
+    if new := list(lines - planned):
+        return f"has the line '{new[0]}', which the plan lacks"
+    if lost := list(planned - lines):
+        return f"lacks the plan's line '{lost[0]}'"
+    return "changes a file that has changed since the plan"
+
+
+def _changed_lines(diff: str) -> list[str]:
+    return [" ".join(line.split()) for line in diff.splitlines() if not line.startswith((" ", "@@"))]
