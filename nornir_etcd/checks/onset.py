@@ -48,14 +48,17 @@ def _member_id(member: MemberState, state: ClusterState) -> str:
 def with_runs_before(findings: Iterable[Finding], runs: Sequence[PastRun]) -> tuple[list[Finding], list[str]]:
     """Return the findings, each with the run right before its onset in its evidence, and a note on each such run."""
     marked = []
-    notes = {}
+    notes: dict[str, str] = {}
     for finding in findings:
-        run = finding.since and run_before(runs, finding.since)
-        if run and finding.since:
-            name = _run_name(run)
-            when = "during" if finding.since <= run.last_at else "right after"
+        run = run_before(runs, finding.since) if finding.since else None
+        if run is None:
+            marked.append(finding)
+            continue
+        name = _run_name(run)
+        marked.append(finding.model_copy(update={"evidence": {**finding.evidence, "run": name}}))
+        if finding.cause is None or name not in notes:
+            when = "during" if finding.since and finding.since <= run.last_at else "right after"
             notes[name] = f"{finding.code} on {finding.subject} began {when} {name}; see `nornir-etcd history`"
-        marked.append(finding.model_copy(update={"evidence": {**finding.evidence, "run": name}}) if run else finding)
     return marked, list(notes.values())
 
 

@@ -213,8 +213,10 @@ def _notes(command: Command, progress: ClusterProgress) -> Iterator[str]:
         yield f"set etcd_version to {version} in the inventory as well: all commands use it"
     if unmoved := situation.desired.find(UnmovedHosts):
         yield f"the move to etcd_deploy_mode is left to `nornir-etcd deploy` on {', '.join(unmoved.names)}"
+    if situation.cluster.is_retiring and command.plans is None:
+        yield "all members are absent: `nornir-etcd members apply` retires the cluster"
     yield from situation.notes
-    yield from progress.notes
+    yield from dict.fromkeys(progress.notes)  # Several rounds may have the same step.
     yield from progress.plan.notes
     for lines in command.notes:
         yield from lines(situation.state)

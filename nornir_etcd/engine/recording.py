@@ -3,12 +3,13 @@
 from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import datetime, timezone
+from itertools import filterfalse
 
 from nornir_etcd.apply.locks.cluster import ClusterLocks
 from nornir_etcd.apply.locks.holder import this_user_and_machine
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.model.history import Ending, Record
-from nornir_etcd.report.changes import is_pending
+from nornir_etcd.report.changes import only_prepares
 from nornir_etcd.report.model import StepReport, StepStatus
 from nornir_etcd.util.git import commit_of
 from nornir_etcd.workspace import workspace_folder
@@ -30,13 +31,17 @@ class Recording:
     locks: ClusterLocks
     begun: Record | None = None
 
+    def __post_init__(self) -> None:
+        """Ask Git now, because a step may write the shared CAs into the workspace."""
+        self._commit = commit_of(workspace_folder(self.situation.nr.inventory.defaults.data))
+
     def begin(self, planned: Iterable[StepReport] = ()) -> None:
         """Record that changes begin, unless that is done."""
         if self.begun:
             return
         run = self.situation.run
         user, machine = this_user_and_machine()
-        commit, dirty = commit_of(workspace_folder(self.situation.nr.inventory.defaults.data))
+        commit, dirty = self._commit
         # Any value but the version may be a secret.
         overrides = (run.options.overrides or {}).items()
         settings = [f"{name}={value if name == 'etcd_version' else '...'}" for name, value in overrides]
@@ -50,7 +55,7 @@ class Recording:
             commit=commit,
             dirty=dirty,
             reviewed=bool(run.reviewed),
-            changes=_hosts_by_action(filter(is_pending, planned)),
+            changes=_hosts_by_action(planned),
             outcome="begun",
         )
         self.locks.record(self.begun.line())
@@ -67,6 +72,6 @@ class Recording:
 def _hosts_by_action(steps: Iterable[StepReport]) -> dict[str, tuple[str, ...]]:
     """Return the hosts of the steps by their labels. A step's reason is left out: it may be a user's shell command."""
     hosts: dict[str, set[str]] = {}
-    for step in steps:
+    for step in filterfalse(only_prepares, steps):
         hosts.setdefault(step.label, set()).update(filter(None, [step.host]))
     return {label: tuple(sorted(names)) for label, names in hosts.items()}

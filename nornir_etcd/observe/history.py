@@ -14,11 +14,16 @@ from nornir_etcd.unknown import Unknown
 
 def observe_history(nr: Nornir, cluster: Cluster, hosts: Collection[str]) -> tuple[list[PastRun], list[str]]:
     """Return a cluster's runs as these hosts know them, the oldest first, and why some hosts could not be read."""
-    answers = run_on_hosts(nr, _read_file, hosts=hosts, cluster=cluster).values()
+    answers = run_on_hosts(nr, _read_file, _without_second_name, hosts, cluster=cluster).values()
     # The hosts have nearly the same lines, so each is parsed once.
     lines = {line for content in answers if not isinstance(content, Unknown) for line in content.splitlines()}
     records = (record for record in parse_records(b"\n".join(lines)) if record.cluster == cluster.name)
     return merge_records(records), [answer.reason for answer in answers if isinstance(answer, Unknown)]
+
+
+def _without_second_name(host: str, error: Unknown) -> Unknown:
+    """Return a host's error, which already names the host."""
+    return Unknown(error.reason.removeprefix(f"{host}: "))
 
 
 def _read_file(task: Task, cluster: Cluster) -> bytes:

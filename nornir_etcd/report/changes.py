@@ -40,11 +40,16 @@ def is_pending(step: StepReport) -> bool:
     return step.status is StepStatus.PLANNED and step.action not in _ONLY_COPY
 
 
+def only_prepares(step: StepReport) -> bool:
+    """Return whether a step only copies, waits or makes a change possible."""
+    return step.action in _ONLY_COPY or step.action in _ONLY_PREPARE
+
+
 def changes_in(steps: Iterable[StepReport]) -> frozenset[Change]:
     """Return the changes that the steps of a dry run would make to a cluster."""
     changes = set()
     for step in steps:
-        is_change = is_pending(step) and step.action not in _ONLY_PREPARE
+        is_change = is_pending(step) and not only_prepares(step)
         # An upgrade without its rehearsal is not done in the same way.
         if is_change or step.action == Action.REHEARSE_UPGRADE:
             host = "" if step.action in _ON_ANY_HOST else step.host
@@ -72,9 +77,10 @@ def _difference(former: Change, change: Change) -> str:
     if former.diff == change.diff:
         return f"is for '{change.target}', and in the plan for '{former.target}'"
     planned, lines = (Counter(_changed_lines(diff)) for diff in (former.diff, change.diff))
-    if new := list(lines - planned):
+    # Sorting puts the lines that are added, with "+", first.
+    if new := sorted(lines - planned):
         return f"has the line '{new[0]}', which the plan lacks"
-    if lost := list(planned - lines):
+    if lost := sorted(planned - lines):
         return f"lacks the plan's line '{lost[0]}'"
     return "changes a file that has changed since the plan"
 

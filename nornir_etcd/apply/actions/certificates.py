@@ -96,7 +96,9 @@ def _import_cas(work: StepWork) -> None:
 )
 def _export_cas(work: StepWork) -> None:
     """Write the controller's CAs into the team's shared file, with their keys encrypted for backup.pub."""
-    shared.export_cas(work.cluster, work.desired.get(Sharing))
+    sharing = work.desired.get(Sharing)
+    shared.export_cas(work.cluster, sharing)
+    work.outcome.notes = (f"commit {sharing.path}, and push it",)
 
 
 @carries_out(

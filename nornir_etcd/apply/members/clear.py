@@ -50,6 +50,7 @@ class ClearOptions(NamedTuple):
         stamp: a time (20260102T030405Z) for the new name of the data.
         kept: files of another tool to move to a folder that only root may enter.
         client_files: the certificate and key that were placed for an API server that the host does not run.
+        formers: the paths of former manifests and units whose dated copies to remove, because the cluster ends.
     """
 
     certificates: tuple[str, ...]
@@ -58,6 +59,7 @@ class ClearOptions(NamedTuple):
     stamp: str
     kept: tuple[str, ...] = ()
     client_files: tuple[str, ...] = ()
+    formers: tuple[str, ...] = ()
 
 
 def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keywords
@@ -112,6 +114,7 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
         stamp=time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()),
         kept=unneeded_pki_files(member) if certificates and paths.foreign else (),
         client_files=_unused_client_files(member, cluster) if certificates else (),
+        formers=(paths.former, paths.other.former) if cluster.is_retiring and not paths.foreign else (),
     )
     if not is_dry_run:
         if paths.foreign and member.definition is not None:
@@ -237,6 +240,7 @@ def clear_script(
     lines += [shell_call("remove_link", path, target) for path, target in links.items()]
     lines += [shell_call("remove_file", paths.etcd, name) for name in certificates]
     lines += [shell_call("remove", path) for path in clearance.client_files]
+    lines += [shell_call("remove_dated", path) for path in clearance.formers]
     if set(certificates) == set(CERTIFICATE_FILE_NAMES):
         lines.append(shell_call("remove_folder", paths.etcd))
     if clearance.kept:

@@ -36,6 +36,7 @@ keep_files() {
         printf '%s\n' "- $path" "+ $kept/${path##*/}"
     done
 }
+remove_dated() { for left in "$1"-[0-9]*T*Z*; do remove "$left"; done; }
 remove_purged() { for left in "$1"[0-9]*T*Z*; do remove_tree "$left"; done; }
 set_aside() {
     { [ ! -L "$1" ] && ! is_mounted "$1"; } ||

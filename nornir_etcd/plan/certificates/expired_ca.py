@@ -188,7 +188,7 @@ def plan_restarts(desired: DesiredState, state: ClusterState, store: StoreConten
     hosts = ", ".join(dict.fromkeys(step.host for step in planned.steps))
     subject = "etcd" if locked_out else "the API server"
     consent = Consent("certificates", state.name, f"{subject} on {hosts} will restart at once, to read the new CA file")
-    return planned._replace(consents=(consent,))
+    return planned._replace(consents=(consent,)) if planned.steps else planned
 
 
 def may_need_restart(member: MemberState, now: datetime) -> bool:

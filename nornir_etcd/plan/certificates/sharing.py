@@ -80,7 +80,7 @@ def with_export(planned: Plan, desired: DesiredState, state: ClusterState) -> Pl
     position = max(changing, default=-1) + 1
     waves = (*planned.waves[:position], (step,), *planned.waves[position:])
     horizon = None if planned.horizon is None else planned.horizon + (position <= planned.horizon)
-    return planned._replace(waves=waves, horizon=horizon).noting([step], [f"commit {sharing.path}, and push it"])
+    return planned._replace(waves=waves, horizon=horizon)
 
 
 def _export_reason(sharing: Sharing) -> str:
