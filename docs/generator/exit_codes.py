@@ -10,6 +10,7 @@ from docs.generator.markdown import blocks, codes, paragraph, table
 from nornir_etcd.cli.report import WORSE
 from nornir_etcd.cli.run_file import UNCAUGHT_EXCEPTION
 from nornir_etcd.report.exit_codes import (
+    CHANGES_PENDING,
     DAMAGED,
     INTERRUPTED,
     NAGIOS_UNKNOWN,
@@ -34,8 +35,11 @@ If several cases of a report apply, even in different clusters, 3 takes preceden
 `--exit-style nagios`, 2 takes precedence over 3, and 3 over 1. Advice, waived findings and findings that follow from
 another one never count.
 
+With `--exit-style changes`, a dry run that would change something exits with {CHANGES_PENDING} instead of 0. A backup is no
+change. All other codes stay the same.
+
 With `--exit-style nagios`, the first line is `ETCD OK|WARNING|CRITICAL|UNKNOWN - ...` with the cause, even with
-`--quiet`. If a signal ends the program at once, without a report, the code is {INTERRUPTED} in both styles. A run that
+`--quiet`. If a signal ends the program at once, without a report, the code is {INTERRUPTED} in all styles. A run that
 [comes to its end](../incidents/interrupted.md#it-was-interrupted) in spite of a signal has the code of its report.
 
 If stdout cannot be written, for example on a full disk, stderr says so. A command that only reads and has no `--output`
@@ -63,6 +67,7 @@ OTHERS: Final = (
     (("backup list", "backup check", "backup prune"), DAMAGED, "A backup is damaged. Or `check` has found no backup."),
     (("backup check",), USAGE, "No cluster has this ID, or the file cannot be read."),
     (("backup list", "backup check", "backup prune"), NOT_CHECKED, "Any other error, such as a store that is down."),
+    (("history",), NOT_CHECKED, "No host of a cluster could be read."),
     (("hosts trust",), USAGE, "There is no terminal to confirm on, and `--yes` is missing."),
     (("hosts trust",), REFUSED, "A host's key has changed, or you did not confirm."),
     (("hosts trust",), UNREACHED, "A host could not be reached."),

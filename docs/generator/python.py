@@ -64,7 +64,7 @@ returns the `Plan` of a command, and a `Plan` yields a `PlannedMember` for each 
 [Write your own runbook](../python/runbooks.md) describes their methods.
 """
 OF_RUNBOOKS: Final = ("Run", "Member", "Plan", "PlannedMember")
-CLASSES: Final = ("MemberLog", "StopAnswer", "RunInterrupted", "WholeInventory")
+CLASSES: Final = ("History", "MemberLog", "StopAnswer", "RunInterrupted", "WholeInventory")
 ELSEWHERE: Final = {
     "nornir_etcd.cli.script": "",
     "nornir_etcd.cli.progress.ProgressProcessor": "A Nornir processor that shows the progress of a run.",
@@ -91,6 +91,10 @@ MEANINGS: Final = {
 LOG: Final = """
 The result is a [table](report.md#tables) of the `last` messages in the last 2,000 lines of the member's newest
 container or service run. Its columns are `time`, `level`, `count`, `message`, `error` and `details`.
+"""
+HISTORY: Final = """
+It is a [table](report.md#tables) with the columns `started_at`, `finished_at`, `cluster`, `user`, `machine`, `command`,
+`commit`, `dirty`, `reviewed`, `outcome` and `changes`. See [Work as a team](../how-to/team.md#see-what-happened).
 """
 PLUGINS: Final = {
     "etcd": "A gRPC connection to the host's member: a client of the package etcd3. "
@@ -147,11 +151,11 @@ def _differences() -> Iterator[str]:
     yield table(["option", "argument", "commands"], rows)
     yield paragraph(
         f"These options have no argument: {codes(only_options)}. Use `load_workspace`, `nr.filter`, `executor=`, "
-        "`report.save` and `news` instead, or let `script` give your program all options."
+        "`report.save`, `news` and `host_settings` instead, or let `script` give your program all options."
     )
     without = ", ".join(command.link for command in all_commands() if not command.function)
     yield paragraph(f"These commands have no function: {without}.")
-    yield "`adopt` and `safe-to-stop` have [functions](#other-functions) that return no report."
+    yield "`adopt`, `history` and `safe-to-stop` have [functions](#other-functions) that return no report."
 
 
 def _commands() -> Iterator[str]:
@@ -188,7 +192,7 @@ def _classes() -> Iterator[str]:
     yield "## Other classes"
     for kind in (*(getattr(nornir_etcd, name) for name in CLASSES), Adopted, SshLogin):
         yield from (f"### {kind.__name__}", Docstring.of(kind).text)
-        yield LOG if kind is nornir_etcd.MemberLog else ""
+        yield {"MemberLog": LOG, "History": HISTORY}.get(kind.__name__, "")
         yield "It is a `KeyboardInterrupt`." if issubclass(kind, KeyboardInterrupt) else ""
         yield "" if kind.__name__ in CLASSES else f"Its module is `{kind.__module__}`."
         yield _attributes(kind)

@@ -64,7 +64,7 @@ GROUPS: Final = {
     "Flags of etcd": "etcd_quota_backend_bytes etcd_snapshot_count etcd_heartbeat_interval etcd_election_timeout "
     "etcd_tls_min_version etcd_metrics_address etcd_extra_args",
     "Certificates": "generate_certs_dir ca_dir etcd_ca etcd_extra_sans etcd_key_type etcd_cert_days etcd_ca_days "
-    "etcd_renew_days etcd_ca_passphrase_* cert_signer cfssl_*",
+    "etcd_renew_days etcd_ca_passphrase_* etcd_shared_ca_dir cert_signer cfssl_*",
     "API servers": "etcd_apiserver_*",
     "Backups": "etcd_backup_[!k]* etcd_rehearsal_host",
     "Which backups are deleted": "etcd_backup_keep_*",

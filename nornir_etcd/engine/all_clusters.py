@@ -31,7 +31,7 @@ from nornir_etcd.engine.machines import shared_machines
 from nornir_etcd.engine.mistakes import check_access, common_refusal
 from nornir_etcd.engine.notebook import with_user
 from nornir_etcd.engine.options import FleetOptions, RunOptions
-from nornir_etcd.engine.review import reports_if_different, reviewed_changes
+from nornir_etcd.engine.review import reports_if_different
 from nornir_etcd.engine.workers import ProcessWorkers
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster
@@ -40,6 +40,7 @@ from nornir_etcd.report.exit_codes import INTERRUPTED, USAGE
 from nornir_etcd.report.fleet import MAX_FULL_REPORTS, shorten_report
 from nornir_etcd.report.model import ClusterReport, Report, Severity
 from nornir_etcd.report.problems import headline
+from nornir_etcd.report.reviewed_plan import reviewed_changes
 from nornir_etcd.util.threads import ThreadPool
 from nornir_etcd.workspace import templates, workspace_folder
 

@@ -21,7 +21,6 @@ The methods are generators that yield between waves, so that a user's runbook ca
 
 import time
 from collections.abc import Callable, Generator, Iterable
-from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
 
 from nornir.core import Nornir
@@ -29,20 +28,20 @@ from nornir.core import Nornir
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.deployment.writable import check_files_writable
 from nornir_etcd.apply.gate import RESTART_ACTIONS
-from nornir_etcd.apply.locks.cluster import ClusterLocks, cluster_locks, hold_refusal
+from nornir_etcd.apply.locks.cluster import ClusterLocks
 from nornir_etcd.apply.steps import ApplyContext, step_report
 from nornir_etcd.apply.stops import Stop, run_to_end
 from nornir_etcd.apply.turns import list_in_turns
 from nornir_etcd.apply.waves import JOIN_ACTIONS, apply_in_turns, plan_and_run_rollback
-from nornir_etcd.engine.command import Command, Locks
+from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.instructions import refusal_with_instructions
 from nornir_etcd.engine.lineage import record_start, with_empty_start_consent
+from nornir_etcd.engine.locking import LOCK_RETRY_SECONDS, hold_locks, refusal_for_hold
 from nornir_etcd.engine.preflight import Preflight, run_preflight
 from nornir_etcd.engine.readiness import plan_with_readiness
 from nornir_etcd.engine.reading import read_again, read_cluster
 from nornir_etcd.engine.recording import Recording
-from nornir_etcd.engine.review import review_refusals
 from nornir_etcd.engine.situation import ClusterProgress, Situation
 from nornir_etcd.exceptions import LocksRefused, NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
@@ -61,9 +60,8 @@ from nornir_etcd.plan.targets import with_targets
 from nornir_etcd.plan.upgrade.rollback import manual_rollback_advice
 from nornir_etcd.report.changes import changes_in
 from nornir_etcd.report.model import Finding, StepStatus
+from nornir_etcd.report.reviewed_plan import unreviewed_refusals
 
-LOCK_RETRY_SECONDS = 3.0
-"""Seconds between two attempts to take the locks."""
 SETTLE_SECONDS = 3.0
 """Seconds to wait until the effect of a step is visible, or a leader election is over."""
 STOPPED_NOTE = "stopped between two steps, as requested; run the same command again to continue"
@@ -304,10 +302,7 @@ def _held_to_review(planned: Plan, situation: Situation, history: Iterable[tuple
     reviewed = situation.run.reviewed.get(name)
     if reviewed is None or any(changes_in(map(step_report, earlier.steps)) for earlier, _ in history):
         return planned
-    present = changes_in(map(step_report, planned.steps))
-    # A runbook's plan also has the changes of its other commands.
-    relevant = (change for change in reviewed if str(change) in map(str, present))
-    refusals = () if present <= reviewed else review_refusals(name, relevant, present)
+    refusals = unreviewed_refusals(name, reviewed, changes_in(map(step_report, planned.steps)))
     return Plan(refusals=refusals) if refusals else planned
 
 
@@ -316,31 +311,6 @@ def lasting_notes(plans: Iterable[Plan], last: Plan, applied: Applied) -> list[s
     done = {(step.host, step.action) for step in applied.steps if step.status is StepStatus.DONE}
     notes = [note for planned in plans for step, note in planned.lasting if (step.host, step.action) in done]
     return [note for note in dict.fromkeys(notes) if note not in last.notes]
-
-
-def refusal_for_hold(situation: Situation, locks: Locks) -> Refusal | None:
-    """Return the refusal if a hold of `safe-to-stop` forbids the run, or else None.
-
-    The hold is only read if the command respects holds and the cluster has a quorum.
-    """
-    if not locks.respects_hold or situation.state.phase != "live":
-        return None
-    return hold_refusal(situation.nr, situation.cluster, situation.state.healthy)
-
-
-def hold_locks(situation: Situation, locks: Locks) -> AbstractContextManager[ClusterLocks]:
-    """Return a context manager that holds the cluster's locks. It raises LocksRefused if they cannot be taken.
-
-    Only the hosts that could be read are locked. `locks.etcd` decides whether the lock in etcd is taken too.
-    """
-    return cluster_locks(
-        situation.nr,
-        situation.cluster,
-        runbook=situation.run.name,
-        etcd=locks.etcd is not None and locks.etcd(situation.state),
-        hosts=[name for name, host in situation.observation.hosts.items() if host.error is None],
-        beside_hold=not locks.respects_hold,
-    )
 
 
 def apply_context_for(situation: Situation, lost: Callable[[], str]) -> ApplyContext:

@@ -22,7 +22,7 @@ from nornir_etcd.observe.other_etcds import observe_other_etcds
 from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.gate.start import starts_to_try
-from nornir_etcd.plan.members.retirement import is_retired
+from nornir_etcd.plan.members.absence import is_retired
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.settings.problems import short_repr
 from nornir_etcd.unknown import Unknown

@@ -21,6 +21,7 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.model.unfinished import REPLACEMENTS
 from nornir_etcd.observe.cluster import observe
+from nornir_etcd.plan.members.absence import is_retired
 from nornir_etcd.report.members import member_reports
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.unknown import NOT_ASKED
@@ -47,8 +48,6 @@ def _run_unless_retired(
     command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext
 ) -> ClusterReport:
     """Run a command on a cluster whose members are all absent, if any is left: it still needs backups and checks."""
-    from nornir_etcd.plan.members.retirement import is_retired  # noqa: PLC0415 - `verify` loads no planner
-
     with nornir_of(command, nr, inventory, cluster, run) as limited:
         state = cluster_state(cluster, observe(limited, cluster, ssh=run.options.ssh))
     if is_retired(state):

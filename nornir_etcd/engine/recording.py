@@ -7,11 +7,11 @@ from itertools import filterfalse
 
 from nornir_etcd.apply.locks.cluster import ClusterLocks
 from nornir_etcd.apply.locks.holder import this_user_and_machine
+from nornir_etcd.engine.git import commit_of
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.model.history import Ending, Record
 from nornir_etcd.report.changes import only_prepares
 from nornir_etcd.report.model import StepReport, StepStatus
-from nornir_etcd.util.git import commit_of
 from nornir_etcd.workspace import workspace_folder
 
 _MAX_COMMAND_CHARACTERS = 200

@@ -28,7 +28,8 @@ def replace_cas(directory: Path, files: Mapping[str, bytes]) -> str:
     Raises:
         PkiError: the folder cannot be written.
     """
-    former = directory / f"former-{datetime.now(tz=timezone.utc):%Y%m%dT%H%M%SZ}"
+    # With fractions of a second, a quick second attempt cannot overwrite what the first has kept.
+    former = directory / f"former-{datetime.now(tz=timezone.utc):%Y%m%dT%H%M%S.%fZ}"
     with private_files.lock_for_writing(directory):
         present = [name for name in _FORMER if (directory / name).exists()]
         try:

@@ -11,6 +11,7 @@ TYPED = {
     "backup.proven": "lab/test_timers.py::test_a_damaged_backup_stays_critical_until_a_newer_one_passes",
     "backup.line": "lab/test_backup_line.py::test_the_advice_brings_the_data_back_after_an_empty_backup",
     "ca.expiring": f"{FINDINGS}::test_a_ca_that_soon_expires",
+    "ca.outdated": "lab/test_copies.py::test_a_copy_behind_a_rotation_changes_nothing_until_it_has_the_shared_cas",
     "ca.rotation": f"{CERTS}::test_a_rotation_that_is_killed_at_every_boundary_is_completed_by_the_same_command",
     "ca.shared": "lab/test_own_ca.py::test_the_remedy_for_a_shared_ca_works_and_locks_no_client_out",
     "ca.unequal": f"{FINDINGS}::test_members_that_trust_different_cas",
@@ -113,7 +114,9 @@ BY_HAND = {
 IN_ONE_KIND = {
     **dict.fromkeys(("backup.age", "backup.proven", "backup.line"), "backups are taken through etcd's API"),
     **dict.fromkeys(("cluster.alarm", "member.db.fragmentation"), "test_maintain_offline.py has the other kinds"),
-    **dict.fromkeys(("ca.rotation", "cert.placed", "manifest.drift"), "it is only reported for our own clusters"),
+    **dict.fromkeys(
+        ("ca.outdated", "ca.rotation", "cert.placed", "manifest.drift"), "it is only reported for our own clusters"
+    ),
     "ca.shared": "in another tool's cluster, people give etcd its own CA",
     "cluster.hash": "its remedy is that of damaged data",
     "cluster.split": "its remedy is that of lost data",

@@ -4,6 +4,8 @@ The hosts look the same in both cases, but the remedies are opposites: `deploy` 
 brings the data back. Only the controller knows the difference. A cluster has existed if it has backups, or if the
 inventory describes one that another tool built. It may have existed if the controller has issued certificates that the
 hosts lack, although a first `deploy` that failed early leaves the same trace.
+
+If the inventory has all members as absent, the cluster is retired instead.
 """
 
 from collections.abc import Container, Sequence
@@ -11,8 +13,10 @@ from collections.abc import Container, Sequence
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.lineage import NewestBackups
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.paths import CA, CERTIFICATE, KEY
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
+from nornir_etcd.plan.apiserver.reliance import etcd_files_in_use
 from nornir_etcd.plan.deployment.origin import origin_refusals
 from nornir_etcd.plan.mounts import unmounted_data
 from nornir_etcd.unknown import Maybe, Unknown
@@ -106,3 +110,28 @@ def refusals_for_absence(refusals: Sequence[Refusal], fault: Fault, cluster: str
         if refusal.code in NO_CLUSTER_CODES:
             return (fault.refusal(refusal.code, cluster),)
     return tuple(refusals)
+
+
+def has_remains(member: MemberState) -> bool:
+    """Whether a host still has a member or its files. If the host was not read, only an answer of etcd counts."""
+    if member.host.error is not None:
+        return member.status is not None or member.endpoint.client_port is True
+    paths = member.paths
+    unused = () if paths.foreign else {CERTIFICATE, KEY, CA} - etcd_files_in_use(member)
+    has_files = member.has_definition or any(member.host.has(f"{paths.etcd}/{name}") for name in unused)
+    return (
+        has_files
+        or is_running(member)
+        or isinstance(member.data, Unknown)
+        or member.data.state not in {"absent", "empty"}
+    )
+
+
+def is_retired(state: ClusterState) -> bool:
+    """Whether all members are absent, and nothing shows that one is left."""
+    return state.cluster.is_retiring and not any(map(has_remains, state.members))
+
+
+def is_running(member: MemberState) -> bool:
+    """Whether the host shows a running etcd."""
+    return member.host.container is not None and member.host.container.running

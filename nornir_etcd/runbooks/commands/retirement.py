@@ -7,16 +7,17 @@ from nornir_etcd.model.unfinished import ALL_WORK
 from nornir_etcd.observe.apiserver import observe_leased_apiservers
 from nornir_etcd.observe.clients import observe_clients
 from nornir_etcd.plan import guards
+from nornir_etcd.plan.members.absence import is_retired
 from nornir_etcd.plan.members.planner import Removal
-from nornir_etcd.plan.members.retirement import LeasedApiServers, is_retired, plan_retirement
 from nornir_etcd.plan.planner import Planner
+from nornir_etcd.plan.retirement import LeasedApiServers, plan_retirement
 from nornir_etcd.report.model import ClusterReport
 
 
 def retirement_command(removal: Removal) -> Command:
     """Return the `Command` that retires a cluster."""
     return Command(
-        inputs=(removal, LeasedApiServers()),
+        inputs=(removal,),
         hosts="with former",
         deep="never",
         reads=(read_users,),

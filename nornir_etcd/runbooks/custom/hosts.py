@@ -8,8 +8,8 @@ from nornir.core.task import AggregatedResult
 
 from nornir_etcd.apply.steps import step_report
 from nornir_etcd.engine.absence import read_absence
-from nornir_etcd.engine.changes import LOCK_RETRY_SECONDS, hold_locks, refusal_for_hold
 from nornir_etcd.engine.command import Command, Locks
+from nornir_etcd.engine.locking import LOCK_RETRY_SECONDS, hold_locks, refusal_for_hold
 from nornir_etcd.engine.reading import read_cluster
 from nornir_etcd.engine.recording import Recording
 from nornir_etcd.engine.situation import Situation

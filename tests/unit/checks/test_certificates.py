@@ -53,11 +53,10 @@ def test_a_certificate_that_was_placed_and_is_not_served_is_critical() -> None:
     assert bad(world)["cert.served.peer", "master-1"] is CRITICAL
 
 
-def test_a_folder_without_the_certificate_makes_it_unknown_with_a_remedy() -> None:
+def test_the_controller_needs_no_copy_of_a_members_certificate() -> None:
     world = deployed()
     world.store = full_store()._replace(leaves={})
-    one = findings(world)["cert.placed", "master-1"]
-    assert (one.severity, "copy that folder here" in one.remedy) == (UNKNOWN, True)
+    assert findings(world)["cert.placed", "master-1"].severity is OK
 
 
 @pytest.mark.parametrize("text", ["", "no certificate"])

@@ -239,7 +239,7 @@ def test_a_key_that_others_can_read_is_critical(mode: int) -> None:
     one = findings(world)["file.mode", "master-2"]
     assert one.severity is CRITICAL
     assert one.message == f"{KEY} has mode {mode:04o}, expected 0600"
-    assert one.remedy == Mentions("on master-2", f"`chmod 0600 {KEY}`", "certs/example", "`nornir-etcd certs`")
+    assert one.remedy == Mentions("on master-2", f"`chmod 0600 {KEY}`", "certs renew --force --hosts master-2")
 
 
 @pytest.mark.parametrize(

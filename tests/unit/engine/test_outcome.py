@@ -11,7 +11,7 @@ from nornir_etcd import WholeInventory, move_leader
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.locks.cluster import ClusterLocks
 from nornir_etcd.apply.steps import step_report
-from nornir_etcd.engine import changes, readiness, reading
+from nornir_etcd.engine import changes, locking, readiness, reading
 from nornir_etcd.etcd.answers import Alarm
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.step import Plan, Step
@@ -37,8 +37,8 @@ def run(monkeypatch: pytest.MonkeyPatch, world: World, effect: Callable[[], obje
 
     monkeypatch.setattr(reading, "observe", lambda *_, **__: world.observe())
     monkeypatch.setattr(changes, "apply_in_turns", apply)
-    monkeypatch.setattr(changes, "hold_refusal", lambda *_: "")
-    monkeypatch.setattr(changes, "cluster_locks", lambda *_, **__: nullcontext(ClusterLocks([])))
+    monkeypatch.setattr(locking, "hold_refusal", lambda *_: "")
+    monkeypatch.setattr(locking, "cluster_locks", lambda *_, **__: nullcontext(ClusterLocks({})))
     monkeypatch.setattr(changes, "SETTLE_SECONDS", 0, raising=False)
     nr = nornir()
     nr.inventory = WholeInventory(nr.inventory.hosts, nr.inventory.groups, nr.inventory.defaults)

@@ -18,7 +18,7 @@ from nornir_etcd.apply.locks.cluster import ClusterLocks
 from nornir_etcd.apply.steps import ApplyContext
 from nornir_etcd.apply.stops import run_to_end
 from nornir_etcd.checks.selection import Selection
-from nornir_etcd.engine import changes, one_cluster, outcome, reading, situation
+from nornir_etcd.engine import changes, locking, one_cluster, outcome, reading, situation
 from nornir_etcd.engine.context import RunContext, never_interrupted
 from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.engine.options import RunOptions
@@ -448,7 +448,7 @@ def run_whole(ground: Ground, monkeypatch: pytest.MonkeyPatch) -> Callable[..., 
     monkeypatch.setattr(reading, "observe", ground.observe)
     monkeypatch.setattr(situation, "named_ca", lambda *_: None)
     monkeypatch.setattr(
-        changes, "cluster_locks", lambda *_, **__: nullcontext(ClusterLocks(hosts={}, etcd=None, notes=("a note",)))
+        locking, "cluster_locks", lambda *_, **__: nullcontext(ClusterLocks(hosts={}, etcd=None, notes=("a note",)))
     )
     monkeypatch.setitem(steps.FUNCTIONS, Action.SAVE_BACKUP, lambda task, **_: Result(task.host))
 
@@ -501,7 +501,7 @@ def test_nothing_is_changed_without_the_locks(
     def refuse(*_: object, **__: object) -> None:
         raise LocksRefused("example: another run has the locks")
 
-    monkeypatch.setattr(changes, "cluster_locks", refuse)
+    monkeypatch.setattr(locking, "cluster_locks", refuse)
     report = run_whole()
     assert (report.outcome, report.plan) == ("refused", [])
     assert report.refusals == ["example: another run has the locks"]

@@ -152,7 +152,7 @@ class Others:
         for one in certificates:
             if one.name in reasons and not host_not_in_inventory(one, state):
                 leaf = renewed_leaf(one, self.ca, now)
-                leaves = self.store.leaves | {one.name: Pair(leaf.certificate_pem, leaf.key_pem)}
+                leaves = self.store.leaves | {one.name: Pair(leaf.certificate_pem, leaf.key_pem, one.fingerprints)}
                 self.store = self.store._replace(leaves=leaves)
 
     def place(self, *hosts: str) -> None:

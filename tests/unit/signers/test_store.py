@@ -472,7 +472,7 @@ def test_until_the_controller_has_a_certificate_it_asks_etcd_with_the_one_that_t
     store: CertificateStore, authority: Authority, leaf: Leaf
 ) -> None:
     store.write_authority(authority)
-    with pytest.raises(PkiError, match="run `nornir-etcd certs` first"):
+    with pytest.raises(PkiError, match="no valid ones were read from a host"):
         store.client_files()
     for name, content in (("etcd.pem", leaf.certificate_pem), ("etcd-key.pem", leaf.key_pem)):
         (store.directory / name).write_bytes(content)

@@ -11,17 +11,16 @@ from nornir_etcd.exceptions import argument
 from nornir_etcd.model.apiserver import ApiServer
 from nornir_etcd.model.clients import ConnectedClients
 from nornir_etcd.model.cluster import quorum
-from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.paths import CA, CERTIFICATE, KEY
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan import guards, live
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.reliance import apiserver_on, endpoint_lists, etcd_files_in_use
+from nornir_etcd.plan.apiserver.reliance import apiserver_on, endpoint_lists
 from nornir_etcd.plan.certificates.clients import client_notes
 from nornir_etcd.plan.data.backup import snapshot_sender
 from nornir_etcd.plan.desired import DesiredState
+from nornir_etcd.plan.members.absence import has_remains, is_running
 from nornir_etcd.plan.members.data_directory import MOVE_AWAY, describe_contents
 from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.step import Consent, Plan, Step, steps
@@ -32,23 +31,6 @@ class LeasedApiServers(NamedTuple):
     """The addresses of the API servers that hold a lease in the cluster, wherever they run."""
 
     addresses: Maybe[tuple[str, ...]] = ()
-
-
-def has_remains(member: MemberState) -> bool:
-    """Whether a host still has a member or its files. If the host was not read, only an answer of etcd counts."""
-    if member.host.error is not None:
-        return member.status is not None or member.endpoint.client_port is True
-    paths = member.paths
-    unused = () if paths.foreign else {CERTIFICATE, KEY, CA} - etcd_files_in_use(member)
-    has_files = member.has_definition or any(member.host.has(f"{paths.etcd}/{name}") for name in unused)
-    return (
-        has_files or _runs(member) or isinstance(member.data, Unknown) or member.data.state not in {"absent", "empty"}
-    )
-
-
-def is_retired(state: ClusterState) -> bool:
-    """Whether all members are absent, and nothing shows that one is left."""
-    return state.cluster.is_retiring and not any(map(has_remains, state.members))
 
 
 def plan_retirement(desired: DesiredState, state: ClusterState, _store: StoreContent) -> Plan:
@@ -69,10 +51,6 @@ def plan_retirement(desired: DesiredState, state: ClusterState, _store: StoreCon
     clients = tuple(client_notes(desired.find(ConnectedClients), state, ()))
     kept = "its backups, the files on this machine, and the renamed data on the hosts stay until you delete them"
     return Plan((*backup, clearing), notes=(*clients, kept), consents=(Consent("restore", state.name, text, clients),))
-
-
-def _runs(member: MemberState) -> bool:
-    return member.host.container is not None and member.host.container.running
 
 
 def _unclear_hosts(desired: DesiredState, state: ClusterState) -> Iterator[Refusal]:
@@ -100,7 +78,7 @@ def _users(desired: DesiredState, state: ClusterState) -> Iterator[Refusal]:
             yield Refusal("retirement.in_use", member.name, f"an API server may use it: {apiserver.reason}")
         elif isinstance(apiserver, ApiServer) and any(endpoints.hosts_by_url for endpoints in lists[member.name]):
             local.append(member.name)
-    addresses = desired.get(LeasedApiServers).addresses
+    addresses = desired.get(LeasedApiServers, default=LeasedApiServers(Unknown("it was not read"))).addresses
     if local:
         yield Refusal("retirement.in_use", state.name, f"an API server on {', '.join(local)} uses it", remedy=remedy)
     elif isinstance(addresses, Unknown):
@@ -129,7 +107,7 @@ def _unclear_members(state: ClusterState) -> Iterator[Refusal]:
         if entry.id not in known and (entry.runs or is_minority):
             problem = f"member {entry.label} ({', '.join(entry.peer_urls)}) is not in the inventory, and would stay"
             yield Refusal("member.unlisted", state.name, problem, remedy="add its host, with `etcd_member: absent`")
-    silent = [member.name for member in state.members if _runs(member) and member.status is None]
+    silent = [member.name for member in state.members if is_running(member) and member.status is None]
     if state.phase != "live" and 2 * len(silent) > len(ids):
         problem = f"etcd runs on {', '.join(silent)} and does not answer, so it cannot be backed up"
         remedy = "`nornir-etcd verify` shows why; if it cannot be repaired, stop etcd there by hand"
