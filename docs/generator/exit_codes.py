@@ -35,8 +35,8 @@ If several cases of a report apply, even in different clusters, 3 takes preceden
 `--exit-style nagios`, 2 takes precedence over 3, and 3 over 1. Advice, waived findings and findings that follow from
 another one never count.
 
-With `--exit-style changes`, a dry run that would change something exits with {CHANGES_PENDING} instead of 0. A backup is no
-change. All other codes stay the same.
+With `--exit-style changes`, a dry run that would change something exits with {CHANGES_PENDING} instead of 0.
+A backup is no change. All other codes stay the same.
 
 With `--exit-style nagios`, the first line is `ETCD OK|WARNING|CRITICAL|UNKNOWN - ...` with the cause, even with
 `--quiet`. If a signal ends the program at once, without a report, the code is {INTERRUPTED} in all styles. A run that

@@ -22,6 +22,7 @@ from nornir_etcd.engine import nights
 from nornir_etcd.images.programs import KEPT_DAYS
 from nornir_etcd.model import paths
 from nornir_etcd.model.backup_manifest import Backup
+from nornir_etcd.model.history import HISTORY_FILE
 from nornir_etcd.model.node import CORDON_ANNOTATION
 from nornir_etcd.model.own_keys import DIAGNOSE_KEY, LOCK_KEY, RESTARTING_KEY
 from nornir_etcd.signers.store import BUNDLE, TRUST
@@ -173,6 +174,7 @@ def _temporary() -> list[Row]:
             "The host's lock (`flock`). It names the run that holds it.",
             "by a reboot",
         ),
+        (HISTORY_FILE, 0o600, "The records of runs, for `history`. Its format is 1.", "its older half, above 512 KiB"),
         (MARKER, 0o600, "Names the runbook that has cordoned the host's node.", "when that runbook uncordons it"),
         (f"{upload.UPLOAD_FOLDER}/*.part", 0o600, "An upload: an image, programs or a snapshot.", stale),
         (
@@ -262,7 +264,10 @@ def _controller() -> dict[str, str]:
         code(f"{certs}/"): "`generate_certs_dir`. Its mode must be 0700, and that of its keys 0600.",
         codes([f"{certs}/ca.pem", "ca-key.pem"]): "The cluster's CA. `ca.crt` and `ca.key` are read too.",
         codes([f"{certs}/client.pem", "client-key.pem"]): "The controller's client certificate.",
-        codes([f"{certs}/members/", "apiservers/"]): "Certificate and key of each member and API server.",
+        codes([f"{certs}/members/", "apiservers/"]): "What this copy has issued for members and API servers. Once "
+        "it is installed, you can delete it. `NAME.replaces` names the certificate that it was issued to replace.",
+        code(f"{certs}/former-TIME/"): "The CAs and certificates that were there before others were imported.",
+        code("ca/CLUSTER.json"): "The CAs that a team shares, if `etcd_shared_ca_dir` is `ca`. Its format is 1.",
         code(f"{certs}/authorities/NAME/"): "A CA for etcd alone. It stays when it is no longer trusted.",
         code(f"{certs}/{TRUST}"): "Which CA signs, and which ones are trusted.",
         code(f"{certs}/{BUNDLE}"): "Both CAs, during a rotation.",

@@ -135,7 +135,11 @@ def load_members(
     left_out: dict[str, str] = {}
     for host, member in inventory.members.items():
         settings = _settings(member.connection, values[host], templates[host])
-        own = own_variables(templates[host], {**settings, "inventory_hostname": host}, plain)
+        addresses = {
+            "ansible_host": member.connection.hostname,
+            "ip": values[host].get("ip") or member.connection.hostname,
+        }
+        own = own_variables(templates[host], {**settings, "inventory_hostname": host, **addresses}, plain)
         variables[host] = settings | own.kept
         left_out |= own.left_out
     _distribute_variables(inventory, variables)

@@ -43,7 +43,7 @@ def own_variables(variables: Mapping[str, Any], known: Mapping[str, Any], plain:
     raw = {}
     left_out = {}
     for name, value in variables.items():
-        if name in NAMES or name.startswith("ansible_"):
+        if name in NAMES or name == "ip" or name.startswith("ansible_"):  # `ip` becomes etcd_address.
             continue
         if name in {*RENAMED_VARIABLES, WORKSPACE} or intended_variable(name, NAMES):
             left_out[name] = AMBIGUOUS

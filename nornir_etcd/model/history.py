@@ -16,7 +16,7 @@ from nornir_etcd.util.escape import printable
 HISTORY_FILE = "/var/lib/nornir-etcd-history.jsonl"
 """The file on each host. It is not in /var/lib/nornir-etcd, which belongs to the user of the timers."""
 MAX_FILE_BYTES = 512 * 1024
-"""The size above which the older half of the file is dropped. The rest has the last 250 runs or more."""
+"""The size above which the older half of the file is dropped. A run takes about 800 bytes."""
 MAX_LINE_BYTES = 2048
 RIGHT_AFTER = timedelta(minutes=5)
 """A fault that begins within this time after a run may be its consequence. A kubelet or a probe needs that long."""

@@ -14,6 +14,7 @@ from nornir_etcd.ansible.nornir_inventory import inventory_files, omission_notes
 from nornir_etcd.ansible.proxy_command import DROPPED_PROXY_NOTE
 from nornir_etcd.exceptions import InventoryError
 from tests.mentions import Mentions
+from tests.unit.program import run
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -73,8 +74,7 @@ def test_kubesprays_members_are_reached_at_one_address_and_listen_at_another() -
         "10.3.0.2",
         "10.3.0.33",
     ]
-    assert "bin_dir" not in str(inventory_files(carried))
-    assert [line for line in omission_notes(carried) if line.startswith("variables that are not used here (")]
+    assert resolved(carried, "node1")["bin_dir"] == "/usr/local/bin"
     one = "m1 ansible_host=198.51.100.1 ip=10.3.0.1"
     other = "m2 ansible_host=198.51.100.2 ip='{{ ansible_host }}'"
     plain = load_members(written({"hosts": f"[etcd]\n{one}\n{other}\n"}))
@@ -272,3 +272,33 @@ def test_no_secret_is_printed_or_written() -> None:
     assert f"key_file: {Path.cwd()}/keys/id" in inventory_files(carried)["inventory/hosts.yaml"], (
         "from where Ansible is started"
     )
+
+
+OWN_VARIABLES = """
+rack: r1
+room: {floor: 2, doors: [east, west], cooled: true}
+label: "{{ rack }}-{{ inventory_hostname }}"
+raw: !unsafe "{{ as it is }}"
+kernel: "{{ ansible_facts.kernel }}"
+motd: "{{ lookup('pipe', 'touch ran') }}"
+etcd_verison: 3.5.16-0
+db_password: plain
+db: {login: ops, token: plain}
+dsn: postgres://ops:plain@db/app
+hook: "{{ chat }}"
+"""
+
+
+def test_a_workspace_gets_the_users_own_variables_and_no_secret(monkeypatch: pytest.MonkeyPatch) -> None:
+    files = {"hosts": ONE, "group_vars/etcd/a.yml": OWN_VARIABLES, "group_vars/etcd/b.yml": "chat: hunter2\nrack: r1\n"}
+    inventory = written(files | {"opens": "sesame\n"})
+    monkeypatch.setenv("ANSIBLE_VAULT_PASSWORD_FILE", "opens")
+    vault = Path(sys.executable).with_name("ansible-vault")
+    assert run(str(vault), "encrypt", "--vault-password-file=opens", "group_vars/etcd/b.yml", cwd=Path.cwd()).code == 0
+    carried = load_members(inventory, secrets=False)
+    room = {"floor": 2, "doors": ["east", "west"], "cooled": True}
+    assert resolved(carried, "m1") == {"rack": "r1", "room": room, "label": "r1-m1", "raw": "{{ as it is }}"}
+    notes = "\n".join(omission_notes(carried))
+    assert notes == Mentions("chat, db, db_password, dsn", "hook, kernel, motd", "etcd_verison", without="hunter2")
+    assert not Path("ran").exists()
+    assert resolved(load_members(inventory), "m1")["hook"] == "hunter2", "the plugin writes nothing"

@@ -5,8 +5,6 @@ from __future__ import annotations
 import json
 import re
 import shlex
-import sys
-import sysconfig
 from email import message_from_bytes, policy
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -15,6 +13,7 @@ import pytest
 import yaml
 
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
+from tests.lab.operators import CONTROLLER, PROGRAM, Account, install
 from tests.lab.workspace import OF_ANY_LAB
 from tests.mentions import Mentions
 from tests.unit.program import ROOT
@@ -32,21 +31,18 @@ BLOCKS = {
     title: re.findall(r"```sh\n(.*?)```", text, re.DOTALL)
     for title, text in re.findall(r"^## ([^\n]+)\n(.*?)(?=^## |\Z)", PAGE, re.DOTALL | re.MULTILINE)
 }
-CONTROLLER = "node-1"
 MEMBER = "node-2"
-PROGRAM = "/opt/nornir-etcd/bin/nornir-etcd"
 METRICS = "/var/lib/prometheus/node-exporter/etcd.prom"
 MAILBOX = '#!/bin/sh\nmkdir -p /var/tmp/mail; { echo "From: $(id -un)"; cat; } >/var/tmp/mail/$(date +%s%N)\n'
 """A mail server would deliver to the machine's /var/mail, which the hosts share."""
 
 
-class Operator:
+class Operator(Account):
     """A user on the controller, with a workspace for a cluster of one member."""
 
     def __init__(self, lab: Lab, user: str) -> None:
-        self.lab = lab
-        self.user = user
-        self._install()
+        super().__init__(lab, user)
+        install(lab)
         lab.node(CONTROLLER).write("/usr/local/sbin/sendmail", MAILBOX, 0o755)
         rule = f"{user} ALL=(ALL) NOPASSWD: ALL"
         lab.run(CONTROLLER, f"id {user} || useradd -m {user}; echo '{rule}' >/etc/sudoers.d/operator")
@@ -58,38 +54,13 @@ class Operator:
         self.set()
         self.type("nornir-etcd deploy")
 
-    def _install(self) -> None:
-        """Do what the page's venv and pip do. The host reaches no package index, so it gets those of the tests."""
-        mounts = {"/opt/packages": sysconfig.get_path("purelib"), "/opt/source": ROOT}
-        lines = [f"mkdir {target} && mount --bind {source} {target}" for target, source in mounts.items()]
-        lines += [f"chmod o+x {folder}" for folder in Path(sys.base_prefix).parents if folder == Path("/root")]
-        lines += [f"{Path(sys.executable).resolve()} -m venv --without-pip /opt/nornir-etcd"]
-        self.lab.run(CONTROLLER, " && ".join(lines))
-        node = self.lab.node(CONTROLLER)
-        packages = f"python{sysconfig.get_python_version()}/site-packages"
-        node.write(f"/opt/nornir-etcd/lib/{packages}/tests.pth", "\n".join(mounts))
-        node.write(PROGRAM, "#!/opt/nornir-etcd/bin/python\nfrom nornir_etcd.cli.__main__ import main\nmain()\n", 0o755)
-
-    def type(self, commands: str, folder: str = "~/etcd") -> str:
-        """Run commands in the workspace, and return their output. The first one that fails fails the test."""
-        script = f"PATH=$PATH:/opt/nornir-etcd/bin\ncd {folder}\n{commands}"
-        done = self.lab.run(
-            CONTROLLER, f"sudo -H -u {self.user} bash -ec {shlex.quote(script)}", check=False, timeout=180
-        )
-        journal = self.lab.run(CONTROLLER, "journalctl -u 'nornir-etcd-*' || true").stdout if done.returncode else ""
-        assert done.returncode == 0, f"{done.stdout}\n{done.stderr}\n{journal}"
-        return done.stdout
-
-    def write(self, path: str, text: str) -> None:
-        self.type(f"umask 077; printf '%s\\n' {shlex.quote(text)} >{path}")
-
     def set(self, **variables: object) -> None:
         """Set variables. What depends on the machine's load is waived, so that it sends no mail."""
         waivers = [{"code": code, "reason": "a lab"} for code in sorted(OF_ANY_LAB)]
         self.write("inventory/defaults.yaml", yaml.safe_dump({"data": {"etcd_waivers": waivers, **variables}}))
 
     def prepare(self) -> str:
-        """Return the first commands of the page, without the two that `_install` replaces."""
+        """Return the first commands of the page, without the two that `install` replaces."""
         venv, pip, *others = BLOCKS["Prepare"][0].splitlines()
         assert venv.endswith("-m venv /opt/nornir-etcd")
         assert " /opt/nornir-etcd/bin/pip install " in pip
