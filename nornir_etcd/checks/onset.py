@@ -56,9 +56,8 @@ def with_runs_before(findings: Iterable[Finding], runs: Sequence[PastRun]) -> tu
             continue
         name = _run_name(run)
         marked.append(finding.model_copy(update={"evidence": {**finding.evidence, "run": name}}))
-        if finding.cause is None or name not in notes:
-            when = "during" if finding.since and finding.since <= run.last_at else "right after"
-            notes[name] = f"{finding.code} on {finding.subject} began {when} {name}; see `nornir-etcd history`"
+        when = "during" if finding.since and finding.since <= run.last_at else "right after"
+        notes.setdefault(name, f"the fault of {finding.subject} began {when} {name}; see `nornir-etcd history`")
     return marked, list(notes.values())
 
 

@@ -40,8 +40,11 @@ def plan_retirement(desired: DesiredState, state: ClusterState, _store: StoreCon
     remaining = list(filter(has_remains, state.members))
     if not remaining:
         return Plan()
-    in_place = guards.unknown_start(desired, state) if all(member.has_definition for member in state.members) else ()
-    if refusals := (*in_place, *_users(desired, state), *_unclear_members(state)):
+    # An interrupted run has removed some definitions, so only the other hosts can still match the inventory.
+    stopped = {member.name for member in state.members if not member.has_definition and not is_running(member)}
+    excused = {*stopped, state.name} if stopped else set()
+    foreign = (refusal for refusal in guards.unknown_start(desired, state) if refusal.host not in excused)
+    if refusals := (*foreign, *_users(desired, state), *_unclear_members(state)):
         return Plan(refusals=refusals, final=True)
     sender = snapshot_sender(state, desired.scope) if state.phase == "live" else ""
     backup = ((Step(sender, Action.SAVE_BACKUP, "the cluster's last backup"),),) if sender else ()

@@ -85,7 +85,7 @@ def test_a_clone_does_all_that_needs_no_signature_and_stores_no_key(fresh_lab: L
     assert clone.verify().amiss == alice.verify().amiss
     assert actions(clone.deploy()) == actions(succeed(clone, "certs")) == []
     assert "replace-manifest" in actions(clone.deploy("--set", "etcd_snapshot_count=20000"))
-    for words in (("backup", "create"), ("maintain",), ("usage",), ("diagnose", "--duration", "2")):
+    for words in (("backup", "create"), ("maintain",), ("usage",), ("diagnose", "--duration", "5s")):
         succeed(clone, *words)
     ask_safe_to_stop(clone, "node-1", "--hold", "1m", code=0)
     ask_safe_to_stop(clone, "node-1", "--release", code=0)

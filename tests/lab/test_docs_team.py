@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 pytestmark = [pytest.mark.lab, NEEDS_UPGRADE]
 
 PAGE = pages.sections("how-to/team.md")
-ORIGIN = "/var/tmp/etcd.git"
+ORIGIN = "/opt/etcd.git"
 IN_THE_LAB = {"git@git.example.com:ops/etcd.git": ORIGIN, "3.5.34-0": LATER}
 
 

@@ -126,7 +126,7 @@ def test_an_adopted_cluster_is_retired_and_its_files_are_kept(fresh_lab: Lab, tm
     assert actions(apply(workspace)) == []
 
 
-def test_another_cluster_on_the_same_machines_is_not_disturbed(systemd_lab: Lab, tmp_path: Path) -> None:
+def test_a_retired_cluster_does_not_keep_its_machines_from_stopping(systemd_lab: Lab, tmp_path: Path) -> None:
     with two_clusters(systemd_lab, tmp_path) as workspace:
         path = workspace.directory / "inventory/hosts.yaml"
         hosts = yaml.safe_load(path.read_text())
@@ -134,7 +134,12 @@ def test_another_cluster_on_the_same_machines_is_not_disturbed(systemd_lab: Lab,
         for name in ending:
             hosts[name]["data"]["etcd_member"] = "absent"
         path.write_text(yaml.safe_dump(hosts))
-        apply(workspace, "--confirm", "events", "--hosts", ",".join(ending))
+        retire = ("--confirm", "events", "--hosts", ",".join(ending))
+        assert {one["code"] for one in apply(workspace, *retire, code=3).cluster["refused"]} == {"origin.process"}
+        for node in systemd_lab.nodes:
+            node.run(
+                "systemctl disable --now etcd-events; rm -r /etc/systemd/system/etcd-events.service /var/lib/etcd/events"
+            )
         run = workspace.verify()
         assert [member["healthy"] for member in run.cluster_named("etcd")["members"]] == [True] * 3
         assert run.cluster_named("events")["is_retired"]

@@ -10,7 +10,7 @@ import pytest
 
 from tests.lab.membership import want
 from tests.lab.runs import actions, succeed
-from tests.lab.workspace import MANIFEST, Workspace
+from tests.lab.workspace import MANIFEST, PROGRAM, Workspace
 from tests.mentions import Mentions
 
 if TYPE_CHECKING:
@@ -83,7 +83,8 @@ def test_only_the_reviewed_change_runs_whichever_member_leads(workspace: Workspa
     assert differences(workspace.run("deploy", *PLAN)) == Mentions("would not be done")
     assert workspace.run("upgrade", *PLAN).code == 2
     assert workspace.containers() == containers
-    assert actions(workspace.deploy(*PLAN, *FLAG, "--processes", "1")).count("replace-manifest") == 3
+    on_worker = workspace.launch(str(PROGRAM), "deploy", *PLAN, *FLAG, "--processes", "1", "--output", "report.json")
+    assert actions(workspace.finish(on_worker)).count("replace-manifest") == 3
 
 
 def test_a_change_between_the_comparison_and_the_locks_is_refused_too(workspace: Workspace) -> None:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nornir_etcd import history, load_workspace
+from nornir_etcd import history
 from nornir_etcd.model.history import HISTORY_FILE, MAX_FILE_BYTES, MAX_LINE_BYTES
 from tests.lab.runs import succeed
 from tests.lab.workspace import MANIFEST, Workspace
@@ -71,7 +71,7 @@ def test_each_change_is_listed_once_with_its_commit_and_its_end(workspace: Works
     assert begun["changes"] == Mentions("replace-manifest")
     assert "hunter2" not in workspace.lab.run("node-1", f"cat {HISTORY_FILE}").stdout
     assert workspace.lab.run("node-1", f"stat -c '%a %u' {HISTORY_FILE}").stdout == "600 0\n"
-    table = history(load_workspace(folder))
+    table = history(workspace.nornir())
     assert [row["outcome"] for row in table] == ["done", "done", "begun"]
     assert "begun" in table._repr_html_()
 
@@ -94,7 +94,7 @@ def test_verify_names_the_run_right_before_a_fault_and_no_older_one(workspace: W
     workspace.await_stop("node-3")
     run = workspace.verify(code=1)
     (note,) = (note for note in run.cluster["notes"] if "history" in note)
-    assert note == Mentions("node-3", f"certs renew by {getpass.getuser()}")
+    assert note == Mentions("node-3", "right after certs renew")
 
     for node in workspace.lab.nodes:
         workspace.lab.run(node.name, f"""sed -i 's/"at":"2/"at":"1/' {HISTORY_FILE}""")

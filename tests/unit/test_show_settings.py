@@ -1,6 +1,7 @@
 """`--show-settings` and `host_settings` name each value that differs from the default, with its source."""
 
 import pytest
+import yaml
 
 from nornir_etcd import InventoryError, host_settings, load_workspace
 from tests.unit.program import PROGRAM, run
@@ -10,12 +11,14 @@ from tests.unit.program import PROGRAM, run
 def folder(tmp_path):
     assert run(PROGRAM, "init", ".", cwd=tmp_path).code == 0
     files = {
-        "hosts": "a: {hostname: 192.0.2.1, groups: [etcd], data: {etcd_timeout: 7}}\nb: {hostname: 192.0.2.2, groups: [etcd]}",
+        "hosts": "a: {groups: [etcd], data: {etcd_timeout: 7}}\nb: {groups: [etcd]}",
         "groups": "etcd: {data: {etcd_timeout: 5, etcd_version: 3.5.30-0, etcd_ca: cluster}}",
         "defaults": "data: {etcd_cert_days: 90, rack: r1}",
     }
     for name, text in files.items():
         (tmp_path / f"inventory/{name}.yaml").write_text(text)
+    config = yaml.safe_load((tmp_path / "config.yaml").read_text()) | {"logging": {"enabled": False}}
+    (tmp_path / "config.yaml").write_text(yaml.safe_dump(config))
     return tmp_path
 
 

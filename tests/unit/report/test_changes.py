@@ -34,7 +34,8 @@ def test_another_leader_is_no_difference():
     for node in world.nodes.values():
         differ(node)
     plans = []
-    for world.leads in sorted(world.nodes):
+    for leader in sorted(world.nodes):
+        world.leads = leader
         plans.append([step_report(step) for step in world.plan().steps])
     assert len({tuple(step.id for step in plan) for plan in plans}) == 3
     (changes,) = {changes_in(plan) for plan in plans}
