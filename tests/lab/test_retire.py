@@ -137,9 +137,8 @@ def test_a_retired_cluster_does_not_keep_its_machines_from_stopping(systemd_lab:
         retire = ("--confirm", "events", "--hosts", ",".join(ending))
         assert {one["code"] for one in apply(workspace, *retire, code=3).cluster["refused"]} == {"origin.process"}
         for node in systemd_lab.nodes:
-            node.run(
-                "systemctl disable --now etcd-events; rm -r /etc/systemd/system/etcd-events.service /var/lib/etcd/events"
-            )
+            node.run("systemctl disable --now etcd-events")
+            node.run("rm -r /etc/systemd/system/etcd-events.service /var/lib/etcd/events")
         run = workspace.verify()
         assert [member["healthy"] for member in run.cluster_named("etcd")["members"]] == [True] * 3
         assert run.cluster_named("events")["is_retired"]

@@ -49,10 +49,9 @@ def await_text(path: Path, text: str) -> None:
 
 def test_each_change_is_listed_once_with_its_commit_and_its_end(workspace: Workspace) -> None:
     folder = workspace.directory
-    (folder / ".gitignore").write_text("out\nerr\nevents\nnornir.log\n")
-    for words in (("init", "-q"), ("add", "*.yaml", ".gitignore", "-f"), ("commit", "-qm", "a"), ("add", "-A")):
+    (folder / ".gitignore").write_text("out\nerr\nevents\nnornir.log\nreport.json\n")
+    for words in (("init", "-q"), ("add", "-A"), ("commit", "-qm", "a")):
         git(folder, *words)
-    git(folder, "commit", "-qm", "b", "--allow-empty")
     succeed(workspace, *RENEW, "--set", "note=hunter2")
     for words in (("verify",), ("deploy",), ("backup", "create"), (*RENEW, "--dry-run")):
         succeed(workspace, *words)

@@ -1,9 +1,9 @@
 """Describes `certs status` to the engine."""
 
-from nornir_etcd.checks.certificates import authorities, served, transport
+from nornir_etcd.checks.certificates import authorities, flaws, served, transport
 from nornir_etcd.engine.command import Command
 
 
 def certs_status_command() -> Command:
     """Return the `Command` that describes `certs status`."""
-    return Command(deep="never", checks=(transport.check, served.check, authorities.check))
+    return Command(deep="never", checks=(transport.check, flaws.check, served.check, authorities.check))
