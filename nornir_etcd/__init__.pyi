@@ -31,7 +31,7 @@ from .runbooks.certs import certs as certs
 from .runbooks.certs_renew import certs_renew as certs_renew
 from .runbooks.certs_rotate_ca import certs_rotate_ca as certs_rotate_ca
 from .runbooks.certs_status import certs_status as certs_status
-from .runbooks.commands.history import History as History
+from .runbooks.commands.history import RunHistory as RunHistory
 from .runbooks.commands.history import history as history
 from .runbooks.commands.host_settings import host_settings as host_settings
 from .runbooks.commands.member_log import MemberLog as MemberLog

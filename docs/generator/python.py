@@ -64,7 +64,7 @@ returns the `Plan` of a command, and a `Plan` yields a `PlannedMember` for each 
 [Write your own runbook](../python/runbooks.md) describes their methods.
 """
 OF_RUNBOOKS: Final = ("Run", "Member", "Plan", "PlannedMember")
-CLASSES: Final = ("History", "MemberLog", "StopAnswer", "RunInterrupted", "WholeInventory")
+CLASSES: Final = ("RunHistory", "MemberLog", "StopAnswer", "RunInterrupted", "WholeInventory")
 ELSEWHERE: Final = {
     "nornir_etcd.cli.script": "",
     "nornir_etcd.cli.progress.ProgressProcessor": "A Nornir processor that shows the progress of a run.",
@@ -192,7 +192,7 @@ def _classes() -> Iterator[str]:
     yield "## Other classes"
     for kind in (*(getattr(nornir_etcd, name) for name in CLASSES), Adopted, SshLogin):
         yield from (f"### {kind.__name__}", Docstring.of(kind).text)
-        yield {"MemberLog": LOG, "History": HISTORY}.get(kind.__name__, "")
+        yield {"MemberLog": LOG, "RunHistory": HISTORY}.get(kind.__name__, "")
         yield "It is a `KeyboardInterrupt`." if issubclass(kind, KeyboardInterrupt) else ""
         yield "" if kind.__name__ in CLASSES else f"Its module is `{kind.__module__}`."
         yield _attributes(kind)

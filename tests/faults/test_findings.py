@@ -291,7 +291,6 @@ def test_a_certificate_of_another_member(cluster: Workspace) -> None:
         (root("node-1") / PKI[1:] / "etcd" / name).write_bytes(taken.read_bytes())
     run = verify(cluster)
     assert ("critical", "cert.sans", "node-1") in new(run), run.out
-    assert ("warning", "cert.placed", "node-1") in new(run)
     assert causes(run) == {("cert.sans", "node-1")}
     assert beside(run, "node-1") == set(), run.out
     follow(cluster, run)
@@ -323,7 +322,7 @@ def test_a_certificate_that_has_expired(cluster: Workspace) -> None:
 def test_a_certificate_that_soon_expires(cluster: Workspace) -> None:
     place(cluster, "node-1", authority(cluster), days=5)
     run = verify(cluster)
-    assert new(run) == {("critical", "cert.expiring", "node-1"), ("warning", "cert.placed", "node-1")}, run.out
+    assert new(run) == {("critical", "cert.expiring", "node-1")}, run.out
     follow(cluster, run)
 
 

@@ -31,7 +31,7 @@ COLUMNS = (
 _COMMIT_CHARACTERS = 10
 
 
-class History(Table):
+class RunHistory(Table):
     """The runs that have changed clusters, the newest last: a row for each run and cluster.
 
     Attributes:
@@ -76,7 +76,7 @@ def _row(run: PastRun) -> tuple[object, ...]:
 
 def history(
     nr: Nornir, *, hosts: object = None, last: int | None = None, overrides: Mapping[str, str] | None = None
-) -> History:
+) -> RunHistory:
     """Return the runs that have changed the clusters, from any copy of the workspace. Changes nothing.
 
     A run that was killed, or still runs, has the outcome `begun`.
@@ -111,4 +111,4 @@ def history(
         results = dict(zip((cluster.name for cluster in selected), pool.map(read, selected), strict=True))
     runs = sorted((run for found, _ in results.values() for run in found), key=lambda run: run.first.at)
     unread = (cluster.name for cluster in selected if len(results[cluster.name][1]) == len(cluster.members))
-    return History(runs, last, (error for _, errors in results.values() for error in errors), unread)
+    return RunHistory(runs, last, (error for _, errors in results.values() for error in errors), unread)
