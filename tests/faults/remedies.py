@@ -20,7 +20,7 @@ TYPED = {
     "cert.expiring": f"{FINDINGS}::test_a_certificate_that_has_expired",
     "cert.files": REMEDIES,
     "member.stuck": REMEDIES,
-    "cert.placed": f"{FINDINGS}::test_a_certificate_that_soon_expires",
+    "cert.placed": "lab/test_copies.py::test_a_renewal_that_has_not_reached_a_host_is_finished",
     "cert.sans": f"{FINDINGS}::test_a_certificate_of_another_member",
     "cert.shared": f"{FINDINGS}::test_a_certificate_of_another_member",
     "cert.usages": f"{FINDINGS}::test_a_certificate_that_servers_cannot_use",

@@ -77,6 +77,19 @@ def test_a_renewed_certificate_stays_whichever_copy_runs(fresh_lab: Lab, tmp_pat
     assert alice.verify().amiss == []
 
 
+def test_a_renewal_that_has_not_reached_a_host_is_finished(fresh_lab: Lab, tmp_path: Path) -> None:
+    alice = workspace(fresh_lab, tmp_path / "alice")
+    alice.deploy()
+    fresh_lab.run("node-2", f"cp -a {PKI}/etcd {PKI}/before")
+    succeed(alice, "certs", "renew", "--force")
+    renewed = keys_on_hosts(fresh_lab)
+    fresh_lab.run("node-2", f"cp {PKI}/before/etcd*.pem {PKI}/etcd/")
+    (finding,) = alice.verify().findings("cert.placed", "warning")
+    assert (finding["subject"], finding["remedy"]) == ("node-2", Mentions("`nornir-etcd certs`"))
+    assert actions(succeed(alice, "certs")) == ["place-files"]
+    assert keys_on_hosts(fresh_lab) == renewed
+
+
 @pytest.mark.parametrize("ca", ["cluster", "intermediate", "dedicated"])
 def test_a_clone_does_all_that_needs_no_signature_and_stores_no_key(fresh_lab: Lab, tmp_path: Path, ca: str) -> None:
     alice, clone = (workspace(fresh_lab, tmp_path / name, etcd_ca=ca) for name in ("alice", "clone"))
