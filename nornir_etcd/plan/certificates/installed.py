@@ -14,6 +14,7 @@ import re
 from collections.abc import Sequence
 from datetime import datetime
 
+from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
 from nornir_etcd.model.member_state import MemberState
@@ -82,6 +83,12 @@ def _fingerprint(pem: bytes) -> str:
     return describe(pem).fingerprint if cas_in([pem]) else ""
 
 
+def _own_name(ca: x509.Certificate) -> str:
+    """Return the name of a CA that this program has made for etcd; empty for any other CA."""
+    own = re.search(f" ({OWN_CA_NAME})$", subject_of(ca))
+    return own[1] if own else ""
+
+
 def _ca_file(member: MemberState) -> bytes:
     return member.host.texts.get(member.paths.trusted_ca, "").encode()
 
@@ -93,7 +100,8 @@ def _has_signed(ca: bytes, member: MemberState) -> bool:
 def _outdated_reason(store: StoreContent, members: Sequence[MemberState]) -> str:
     """Return what shows that the CA was rotated or replaced from elsewhere; empty if nothing does.
 
-    A host whose CA file alone is wrong is no such sign: its file is simply written again.
+    A host whose CA file alone is wrong is no such sign: its file is simply written again. Nor is a CA that
+    somebody has added by hand.
     """
     in_store = cas_in(store.known)
     # A new CA of etcd may be below the cluster's CA, which the folder knows. So the hosts' own files are asked too.
@@ -103,8 +111,9 @@ def _outdated_reason(store: StoreContent, members: Sequence[MemberState]) -> str
     for member in members:
         cas = cas_in([_ca_file(member)])
         unknown[member.name] = [ca for ca in cas if ca not in in_store and newest_version(ca, in_store) == ca]
-        if 0 < len(unknown[member.name]) < len(cas):
-            return f"{member.name} also trusts '{subject_of(unknown[member.name][0])}'"
+        ours = [ca for ca in unknown[member.name] if _own_name(ca)]
+        if ours and len(unknown[member.name]) < len(cas):
+            return f"{member.name} also trusts '{subject_of(ours[0])}'"
     if is_replaced and all(unknown.values()):
         return f"they trust only '{subject_of(unknown[members[0].name][0])}'"
     return next(filter(None, (_later_phase(store, member) for member in members)), "")
@@ -128,8 +137,7 @@ def _with_cas_of(members: Sequence[MemberState], store: StoreContent) -> StoreCo
     file = max(files, key=lambda pem: (files.count(pem), len(pem)))
     cas: dict[str, bytes] = {}
     for ca in cas_in([file]):
-        own = re.search(f" ({OWN_CA_NAME})$", subject_of(ca))
-        name = own[1] if own else CLUSTER
+        name = _own_name(ca) or CLUSTER
         cas[name] = cas.get(name, b"") + ca.public_bytes(Encoding.PEM)
     if len(cas) > MAX_TRUSTED:
         cas = {CLUSTER: file}

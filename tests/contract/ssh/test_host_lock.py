@@ -295,8 +295,11 @@ def test_every_shell_holds_it_and_lets_it_go(shell: str, way: str, tmp_path: Pat
     tools = userland(shell, tmp_path)
     (tools / "sudo").write_text(SUDO)
     (tools / "sudo").chmod(0o755)
-    script = load_scripts("apply/locks/host_lock.sh", folder=folder, seconds=3, note="me")
-    stream = WAYS[way].lead + _build_stdin(script, b"")
+    record = '{"user": "Zoë \\\\n %s $(exit) `exit`"}\n'.encode()
+    history = tmp_path / "history"
+    history.write_text("old\n" * 100)
+    values = {"folder": folder, "seconds": 3, "note": "me", "history": history, "history_bytes": 16}
+    stream = WAYS[way].lead + _build_stdin(load_scripts("apply/locks/host_lock.sh", **values), b"")
     started = time.monotonic()
     with subprocess.Popen(  # noqa: S603 - the shell under test
         [tools / "sh", "-c", WAYS[way].command],
@@ -319,6 +322,7 @@ def test_every_shell_holds_it_and_lets_it_go(shell: str, way: str, tmp_path: Pat
             check=True,
         )
         assert held.stdout.endswith(b"held me\n")
+        process.stdin.write(record)
         for _ in range(4):
             time.sleep(0.8)
             process.stdin.write(b"\n")
@@ -326,6 +330,7 @@ def test_every_shell_holds_it_and_lets_it_go(shell: str, way: str, tmp_path: Pat
         assert time.monotonic() - started > 3
         process.wait(timeout=20)  # its stdin stays open: it ends for want of a sign
     assert (folder / "lock").read_text() == ""
+    assert history.read_bytes() == b"old\nold\n" + record
 
 
 def lines(process: subprocess.Popen[bytes]) -> bytes:
@@ -340,7 +345,7 @@ def userland(shell: str, tmp_path: Path) -> Path:
     found = shutil.which(shell)
     if found is None:
         pytest.skip(f"{shell} is not installed")
-    own = {"sh", "stat", "timeout", "mkdir", "id", "dd"}
+    own = {"sh", "stat", "timeout", "mkdir", "id", "dd", "tail", "sync", "mv"}
     for name in own:
         (tools / name).symlink_to(found if shell == "busybox" or name == "sh" else str(shutil.which(name)))
     (tools / "flock").symlink_to(str(shutil.which("flock")))
