@@ -33,7 +33,7 @@ from nornir_etcd.workspace import templates, workspace_folder
 
 
 def create_ca(task: Task, cluster: Cluster, *, dry_run: bool | None = None) -> Result:
-    """Create the CAs that `etcd_ca` asks for, on the controller. It fails if the hosts have a CA that it lacks.
+    """Create the CAs that `etcd_ca` asks for, on the controller. If the hosts have a CA, it makes no other.
 
     Args:
         task: the Nornir task.

@@ -9,6 +9,7 @@ from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
 from nornir_etcd.engine.isolation import isolated_nornir
+from nornir_etcd.etcd_client.route import lacks_files
 from nornir_etcd.etcd_client.tls import dial
 from nornir_etcd.exceptions import EtcdUnreachable
 from nornir_etcd.model.cluster import Cluster, Member
@@ -41,7 +42,11 @@ def leaving_hosts_to_read(
     with ThreadPool(max_workers=len(cluster.leaving)) as pool:
         answers = pool.map(_answers, cluster.leaving)
     running = tuple(host for host, has_answered in zip(cluster.leaving, answers, strict=True) if has_answered)
-    if running and (all_running or (not serves(cluster.members) and serves((*cluster.members, *running)))):
+    # A clone cannot ask etcd before it has read a host.
+    cannot_ask = any(lacks_files(inventory.hosts[host.name], host) for host in running)
+    if running and (
+        all_running or cannot_ask or (not serves(cluster.members) and serves((*cluster.members, *running)))
+    ):
         return running
     return ()
 

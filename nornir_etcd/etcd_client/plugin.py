@@ -18,11 +18,9 @@ from typing import Any
 
 from nornir.core.inventory import Host
 
-from nornir_etcd.etcd_client.borrowed import borrow, use_borrowed
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME, Etcd
-from nornir_etcd.etcd_client.route import lacks_files, route_to
+from nornir_etcd.etcd_client.route import borrow_if_needed, route_to
 from nornir_etcd.model.cluster import Member
-from nornir_etcd.model.paths import layout
 from nornir_etcd.settings import HostVariables, load_settings
 
 
@@ -53,8 +51,7 @@ class EtcdOfHost(Etcd):
             super().open(hostname, extras=extras)
         else:
             member = member_from_host(host)
-            if lacks_files(host, member):
-                use_borrowed(host, borrow(host, config, member, layout(member.settings)))
+            borrow_if_needed(host, config, member)
             plugin = route_to(host, config, member).open_plugin()
             self.connection = plugin.connection
             self.relay = plugin.relay

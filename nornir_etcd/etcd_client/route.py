@@ -15,10 +15,11 @@ from nornir.core.plugins.connections import ConnectionPlugin
 from nornir_etcd.etcd.http_ports import HttpPort
 from nornir_etcd.etcd.transport import MODES_WITH_CERT_FILES
 from nornir_etcd.etcd_client import https, tls
-from nornir_etcd.etcd_client.borrowed import borrowed_files, forget_borrowed, use_borrowed
+from nornir_etcd.etcd_client.borrowed import borrow, borrowed_files, forget_borrowed, use_borrowed
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME, FILE_EXTRAS, Etcd, PemFile
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.cluster import Member
+from nornir_etcd.model.paths import layout
 from nornir_etcd.signers.store import CertificateStore
 from nornir_etcd.ssh.tunnel import Tunnel, existing_tunnel, open_tunnel
 from nornir_etcd.unknown import Unknown, read_or_unknown
@@ -158,7 +159,14 @@ def etcd_client(host: Host, config: Config, member: Member) -> MultiEndpointEtcd
         InventoryError: an option is invalid.
         RemoteError: the configured tunnel cannot be opened.
     """
+    borrow_if_needed(host, config, member)
     return route_to(host, config, member).client()
+
+
+def borrow_if_needed(host: Host, config: Config, member: Member) -> None:
+    """Read a client certificate from the member's host, for a task that runs without an observation in a clone."""
+    if lacks_files(host, member):
+        use_borrowed(host, borrow(host, config, member, layout(member.settings)))
 
 
 def route_to(host: Host, config: Config, member: Member) -> Route:

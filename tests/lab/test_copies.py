@@ -10,6 +10,7 @@ import pytest
 from nornir_etcd.lab.reset import wipe_hosts
 from tests.lab import leaks
 from tests.lab.in_place import adopted
+from tests.lab.membership import want
 from tests.lab.runs import actions, ask_safe_to_stop, succeed
 from tests.lab.workspace import Workspace
 from tests.mentions import Mentions
@@ -102,6 +103,7 @@ def test_a_clone_does_all_that_needs_no_signature_and_stores_no_key(fresh_lab: L
         succeed(clone, *words)
     ask_safe_to_stop(clone, "node-1", "--hold", "1m", code=0)
     ask_safe_to_stop(clone, "node-1", "--release", code=0)
+    assert clone.verify("--no-ssh", code=4).cluster["members"][0]["healthy"] is None
     assert codes(clone.run("certs", "renew", "--force")) == {"ca.missing"}
     assert codes(clone.run(*ROTATE)) == {"ca.missing"}
     assert not list(leaks.files_with(keys, clone.directory))
@@ -146,6 +148,16 @@ def test_a_copy_behind_a_rotation_changes_nothing_until_it_has_the_shared_cas(fr
     assert bob.verify().amiss == []
     succeed(bob, "certs", "renew", "--force")
     assert alice.verify().amiss == []
+
+
+def test_a_clone_sees_a_cluster_that_only_runs_on_hosts_that_are_to_leave(fresh_lab: Lab, tmp_path: Path) -> None:
+    alice, clone = (workspace(fresh_lab, tmp_path / name) for name in ("alice", "clone"))
+    want(alice, 1)
+    alice.deploy()
+    want(clone, 2, absent=[1])
+    assert codes(clone.run("deploy"))
+    assert not (clone.directory / "certs").exists()
+    assert clone.containers()["node-2"] == ""
 
 
 def test_a_clone_makes_no_second_ca_even_for_empty_hosts(fresh_lab: Lab, tmp_path: Path) -> None:

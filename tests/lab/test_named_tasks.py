@@ -387,7 +387,7 @@ def test_the_manuals_script_deploys_with_plain_nornir_and_never_creates_a_second
 
     (workspace.directory / "certs").rename(workspace.directory / "lost")
     lost = script()
-    assert (lost.code, "the host has a CA" in lost.out) == (1, True), lost.out + lost.err
+    assert (lost.code, workspace.containers()) == (0, before), lost.out + lost.err
     assert list((workspace.directory / "certs").rglob("*.pem")) == []
 
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from nornir_etcd.apply.locks.holder import this_user_and_machine
 from nornir_etcd.report.document import from_json
 from nornir_etcd.report.fleet import without_ok_findings
 from tests.faults.images import forget_images
@@ -52,6 +53,7 @@ class Transcript:
             (FOLDER / f"{name}.txt").write_text(self.outputs[name], encoding="utf-8")
 
     def _with_fixed_folder(self, text: str) -> str:
+        text = text.replace("@".join(this_user_and_machine()), "ops@controller")
         return text.replace(str(self.workspace.directory), "/srv/etcd")
 
 
