@@ -9,7 +9,7 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.task_host import poll_until_ok
 from nornir_etcd.etcd_client import rpc
-from nornir_etcd.etcd_client.route import etcd_client
+from nornir_etcd.etcd_client.route import borrow_if_needed, etcd_client
 from nornir_etcd.exceptions import EtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import known_status
@@ -120,7 +120,9 @@ def _leader_candidates(task: Task, cluster: Cluster, observation: ClusterObserva
     In a run, the gate has made sure that at least one of these voters reaches all other members.
     """
     name = task.host.name
-    observation = observation or ClusterObservation(0.0, {}, {name: observe_endpoint(task, cluster).result})
+    if observation is None:
+        borrow_if_needed(task.host, task.nornir.config, cluster.member(name))
+        observation = ClusterObservation(0.0, {}, {name: observe_endpoint(task, cluster).result})
     status = known_status(observation.endpoints[name])
     member_list = quorum_member_list(observation)
     leader = leader or (status.member_id if status else 0)
