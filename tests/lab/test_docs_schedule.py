@@ -116,7 +116,8 @@ def test_an_operator_gets_backups_in_the_workspace_metrics_and_one_mail_for_each
     (mail,) = operator.mails_of("nightly")
     assert mail["Subject"].startswith("etcd: REFUSED example: ")
     (mail,) = operator.mails_of("nightly")
-    assert "failed again:" in mail.get_content()
+    # The error is a time-out, until the kernel has given up the host's address and reports that there is no route.
+    assert re.search(r"failed again:|\n  new: ", mail.get_content())
 
 
 def test_root_gets_the_same_from_systemd_without_a_mail_server_and_from_cron(systemd_lab: Lab) -> None:
