@@ -44,3 +44,9 @@ def test_a_command_only_shows_them(folder):
     assert rows["etcd_version"].endswith(" --to")
     assert rows["etcd_ca_days"] == "400 3650 --set"
     assert rows["etcd_timeout"] == "5 3 inventory/groups.yaml: group etcd"
+
+
+def test_they_show_why_members_disagree(folder):
+    (folder / "inventory/hosts.yaml").write_text("a: {groups: [etcd], data: {etcd_cert_days: 60}}\nb: {groups: [etcd]}")
+    table = host_settings(load_workspace(folder))
+    assert {row["host"]: row["value"] for row in table if row["setting"] == "etcd_cert_days"} == {"a": 60, "b": 90}
