@@ -32,7 +32,11 @@ def read_sharing(nr: Nornir, cluster: Cluster, own: StoreContent) -> Sharing | N
     """
     if (path := shared_path(cluster)) is None:
         return None
-    recipients = tuple(read_recipients_file(workspace_folder(nr.inventory.defaults.data) / PUBLIC_KEYS))
+    public_keys = workspace_folder(nr.inventory.defaults.data) / PUBLIC_KEYS
+    if not public_keys.exists():
+        remedy = "run `nornir-etcd init . --yes`, which creates it"
+        raise PkiError(f"{public_keys} is missing, and the shared CAs are encrypted for its keys", remedy=remedy)
+    recipients = tuple(read_recipients_file(public_keys))
     if not path.exists():
         return Sharing(path, None, recipients, own, {})
     file = load_shared_file(textfile.read(path), path)
