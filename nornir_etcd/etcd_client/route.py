@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
@@ -17,7 +17,7 @@ from nornir_etcd.etcd.transport import MODES_WITH_CERT_FILES
 from nornir_etcd.etcd_client import https, tls
 from nornir_etcd.etcd_client.borrowed import borrow, borrowed_files, forget_borrowed, use_borrowed
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME, FILE_EXTRAS, Etcd, PemFile
-from nornir_etcd.exceptions import PkiError
+from nornir_etcd.exceptions import PkiError, RemoteError
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.paths import layout
 from nornir_etcd.signers.store import CertificateStore
@@ -166,7 +166,8 @@ def etcd_client(host: Host, config: Config, member: Member) -> MultiEndpointEtcd
 def borrow_if_needed(host: Host, config: Config, member: Member) -> None:
     """Read a client certificate from the member's host, for a task that runs without an observation in a clone."""
     if lacks_files(host, member):
-        use_borrowed(host, borrow(host, config, member, layout(member.settings)))
+        with suppress(RemoteError):  # The connection then fails, and names both ways to get a certificate.
+            use_borrowed(host, borrow(host, config, member, layout(member.settings)))
 
 
 def route_to(host: Host, config: Config, member: Member) -> Route:

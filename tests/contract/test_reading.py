@@ -128,6 +128,6 @@ def test_an_error_is_one_line(workspace: EtcdCluster, tmp_path: Path, capsys: py
     done = nr.run(task=etcd_status)
     assert isinstance(done["m1"].exception, PkiError)
     assert done["m1"].result == str(done["m1"].exception)
-    assert "run `nornir-etcd certs` first" in done["m1"].result
+    assert "no CA and client certificate" in done["m1"].result
     print_result(done)
     assert "Traceback" not in capsys.readouterr().out

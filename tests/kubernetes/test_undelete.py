@@ -224,6 +224,19 @@ def test_an_object_brings_what_it_has_owned_from_python(small: Plane, shop: Shop
     assert states(undelete(small, "configmaps", "-n", shop.name), "configmaps/unrelated") == ["created"]
 
 
+def test_a_reviewed_plan_holds_only_for_the_same_objects(small: Plane, shop: Shop) -> None:
+    secret(shop)
+    shop.create("ConfigMap", "other")
+    for path in (shop.path("Secret", "db"), shop.path("ConfigMap", "other")):
+        shop.must("DELETE", path)
+    small.run("undelete", "secret/db", "-n", shop.name, "--dry-run", "--output", "plan.json")
+    reviewed = ("-n", shop.name, "--plan", "plan.json", "--confirm", "etcd")
+    refused = small.workspace.run("undelete", "secret/db", "configmap/other", *reviewed)
+    assert [refusal["code"] for refusal in refused.cluster["refused"]] == ["plan.differs"]
+    small.run("undelete", "secret/db", *reviewed)
+    assert password(shop) == PASSWORD
+
+
 def test_files_are_private_and_kubectl_takes_them(small: Plane, shop: Shop) -> None:
     secret(shop)
     shop.must("DELETE", shop.path("Secret", "db"))
