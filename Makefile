@@ -55,7 +55,7 @@ test: setup
 	@TRIES=few $(BIN)/pytest -q -n 3 --dist worksteal
 
 faults: setup
-	@[ '$(PART)' = list ] || .ci/packages tests
+	@[ '$(PART)' = list ] || .ci/packages tests guests
 	@$(BIN)/python -m tests.parts --part='$(PART)' --again='$(AGAIN)'
 
 # The programs to compare with have an environment of their own: pyinfra needs an older paramiko. So has this one,

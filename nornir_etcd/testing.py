@@ -100,14 +100,14 @@ def need_root() -> None:
 
 
 @contextmanager
-def lab_for_tests(suffix: str = "", **hosts: Any) -> Iterator[Lab]:
-    """Create a lab, and remove it at the end, even if pytest is killed. `hosts` are the arguments of `Lab`."""
+def lab_for_tests(suffix: str = "", kind: type[Lab] | None = None, **hosts: Any) -> Iterator[Lab]:
+    """Create a lab, and remove it at the end, even if pytest is killed. `hosts` are the arguments of its class."""
     from nornir_etcd.lab import Lab, LabError, archives, debian, provision
     from nornir_etcd.lab.processes import share_processor
 
     folder = os.environ.get(archives.FOLDER_VARIABLE)
     releases = Path(folder).absolute() if folder else None
-    lab = Lab(f"{PREFIX}{os.getpid()}{suffix}", until_exit=True, etcd_archives=releases, **hosts)
+    lab = (kind or Lab)(f"{PREFIX}{os.getpid()}{suffix}", until_exit=True, etcd_archives=releases, **hosts)
     need_root()
     try:
         provision.check_programs(docker=lab.docker > 0, systemd=lab.systemd)

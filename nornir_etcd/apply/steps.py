@@ -226,7 +226,7 @@ def error_line(host: str, results: MultiResult) -> str:
 
 
 def _read_container_logs(context: ApplyContext) -> tuple[dict[str, list[str]], str]:
-    """Read etcd's log on each host. Return the logs, and a remedy if peers reject a member's certificate.
+    """Read etcd's log on each host. Return the logs, and a remedy if SELinux or the peers reject a member.
 
     If peers reject a member, only their logs show it.
     """
@@ -243,7 +243,8 @@ def _read_container_logs(context: ApplyContext) -> tuple[dict[str, list[str]], s
         if member.name in unnamed
     ]
     if not remedies:
-        return logs, ""
+        denials = {name: getattr(results[name][0], "denial", None) for name in logs}
+        return logs, next((f"on {name}, {denial}" for name, denial in denials.items() if denial), "")
     return logs, (
         "its peers see it at an address that is not in its certificate, for example behind NAT: set "
         f"{' and '.join(remedies)}, keep the names that are there, and run the same command again"

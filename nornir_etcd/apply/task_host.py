@@ -11,6 +11,8 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation, HostObservation
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.ssh.push import PushItem, push_items
+from nornir_etcd.ssh.run import run_script
+from nornir_etcd.ssh.timeout import add_timeout_remedy
 
 PUSH_DEADLINE_SECONDS = 30.0
 """Time limit for writing about 10 KB of files to a host.
@@ -49,6 +51,17 @@ def write_to_host(task: Task, items: Sequence[PushItem]) -> None:
         RemoteError: the items could not be written.
     """
     push_items(task.host, task.nornir.config, items, deadline=PUSH_DEADLINE_SECONDS)
+
+
+def control_member(task: Task, member: Member, script: str, purpose: str) -> None:
+    """Run a script that starts or stops a member. On a slow host, systemd alone may need minutes to reload its units.
+
+    Raises:
+        RemoteError: the script failed, or took too long.
+    """
+    deadline = PUSH_DEADLINE_SECONDS + member.settings.etcd_start_timeout
+    with add_timeout_remedy("etcd_start_timeout"):
+        run_script(task.host, task.nornir.config, script, deadline=deadline, purpose=purpose)
 
 
 def poll_until_ok(check: Callable[[], str], seconds: float, pause: float) -> str:

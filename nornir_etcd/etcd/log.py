@@ -12,6 +12,8 @@ from typing import Any
 
 from nornir_etcd.etcd.transport import ATTEMPT_NAME
 
+START_ERROR = "StartError: "
+"""The beginning of the line that stands for the log of a container that its runtime could not start."""
 MAX_QUOTED_CHARACTERS = 200
 """The maximum number of characters to quote from a log message."""
 MAX_FATAL_MESSAGES = 20
@@ -92,6 +94,10 @@ def fatal_messages(lines: Iterable[str]) -> list[str]:
 def exit_reason(lines: Sequence[str]) -> str:
     """Return the last fatal message or flag error in etcd's log; empty if there is none."""
     for line in reversed(lines):
+        if line.startswith(START_ERROR):  # Each layer of the runtime adds its words before the cause.
+            cause = line.removeprefix(START_ERROR)
+            shown = cause if len(cause) <= MAX_QUOTED_CHARACTERS else f"...{cause[-MAX_QUOTED_CHARACTERS:]}"
+            return f"{START_ERROR}{' '.join(shown.split())}"
         if message := _exit_message(line) or _flag_error(line):
             return quoted_message(message.removeprefix(_MISLEADING_PREFIX))
     return ""

@@ -23,7 +23,7 @@ from nornir_etcd.settings.defaults import Settings
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.timeout import add_timeout_remedy
 from nornir_etcd.ssh.upload import upload, use_upload
-from nornir_etcd.util.shell_scripts import load_scripts
+from nornir_etcd.util.shell_scripts import PLACING, load_scripts
 
 if TYPE_CHECKING:
     from nornir_etcd.images.choice import ChosenImage
@@ -212,7 +212,7 @@ def _install(  # noqa: PLR0913, PLR0917 - host, image and its programs
     )
     release = parse_version(tag)
     values = {"target": f"{RELEASES_FOLDER}/{tag}", "image": f"{image} {digest}".strip(), "release": release}
-    script = load_scripts("images/provide.sh", **values)
+    script = load_scripts(*PLACING, "images/provide.sh", **values)
     result = use_upload(host, config, content, script, deadline=UNPACK_SECONDS, purpose=purpose)
     if actual := result.stdout.decode(errors="replace").strip():
         remedy = "correct etcd_programs, etcd_version or etcd_image"

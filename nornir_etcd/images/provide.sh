@@ -12,8 +12,10 @@ attempt "$target" tar -xzf "$part" --no-same-owner -C "$new"
 found=$("$new/etcd" --version 2>&1 | head -n 1)
 if [ "$found" = "etcd Version: $release" ]; then
     echo "$image" >"$new/image"
+    label "$target" "$new"
+    persist "$new"/* "$new"
     rm -rf "$target"
-    attempt "$target" mv -T "$new" "$target"
+    put "$new" "$target"
 else
     printf '%s\n' "${found#etcd Version: }"
 fi

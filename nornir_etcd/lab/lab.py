@@ -186,19 +186,22 @@ class Lab:
             self.kubernetes.copy_for_hosts(provision.kubernetes_folder(self.name))
             lines += [f"{node.address} {provision.API_NAME}" for node in self.nodes]
         hosts_file = "\n".join(lines) + "\n"
-        self.each(lambda node: provision.create_node(node, hosts_file, self.delay, build.tools))
+        self.each(lambda node: self._create_node(node, hosts_file, build.tools))
         with self.known_hosts.open("w", encoding="ascii") as file:
             for node in self.nodes:
                 key_type, key, _ = (
                     node.disk.machine_path(f"{provision.HOST_KEY}.pub").read_text(encoding="ascii").split()
                 )
                 file.write(f"{','.join([*node.addresses, node.name])} {key_type} {key}\n")
-        self.each(Node.wait)
+        self.each(lambda node: node.wait())
         registry.wait()
         if self.preload:
             images = [provision.PAUSE_IMAGE, *(f"{provision.ETCD_IMAGE}:{tag}" for tag in tags)]
             pull = " && ".join(f"crictl pull {image}" for image in images)
             self.each(lambda node: node.run(pull, timeout=PULL_SECONDS))
+
+    def _create_node(self, node: Node, hosts_file: str, tools: list[Path]) -> None:
+        provision.create_node(node, hosts_file, self.delay, tools)
 
     def each(self, action: Callable[[Node], object]) -> None:
         """Call a function for each host, in parallel threads."""

@@ -31,6 +31,11 @@ def ipv6_address(index: int, host: int) -> str:
     return str(IPv6Address(f"fd77:6e65:{index:x}::{host:x}"))
 
 
+def hardware_address(index: int, host: int) -> str:
+    """Return a host's hardware address. It is fixed, so that the other hosts' ARP entries outlast a power cycle."""
+    return f"02:6e:65:{index:02x}:00:{host:02x}"
+
+
 def bridge_name(index: int) -> str:
     """Return the name of a lab's bridge."""
     return f"nel{index}"
@@ -63,8 +68,9 @@ def free_index(used: set[int]) -> int:
 def add_bridge(index: int) -> None:
     """Create a lab's bridge, and give it the machine's address in this network."""
     bridge = bridge_name(index)
+    address = hardware_address(index, BRIDGE_HOST)
     _run_ip(
-        f"link add {bridge} type bridge forward_delay 0 mcast_snooping 0",
+        f"link add {bridge} address {address} type bridge forward_delay 0 mcast_snooping 0",
         *_interface_commands(index, BRIDGE_HOST, bridge),
     )
 
@@ -72,10 +78,7 @@ def add_bridge(index: int) -> None:
 def connect_host(index: int, host: int, pid: int) -> None:
     """Connect a host, identified by its init's process ID, to the lab's bridge. Its eth0 gets the host's addresses."""
     veth = veth_name(index, host)
-    # Use a fixed hardware address, as on a real machine. So the other hosts' ARP entries stay valid after a power
-    # cycle.
-    hardware = f"02:6e:65:{index:02x}:00:{host:02x}"
-    pair = f"link add {veth} type veth peer name eth0 address {hardware} netns {pid}"
+    pair = f"link add {veth} type veth peer name eth0 address {hardware_address(index, host)} netns {pid}"
     _run_ip(pair, f"link set {veth} master {bridge_name(index)} up")
     _run_ip(*_interface_commands(index, host, "eth0"), prefix=("nsenter", f"--net=/proc/{pid}/ns/net"))
 

@@ -106,31 +106,17 @@ def create_node(node: Node, hosts: str, delay: str, tools: list[Path]) -> None:
         tools: additional programs to install on it.
     """
     disk = node.disk
-    lab_keys = STATE / node.lab
     disk.create()
+    write_common_files(node, hosts, tools, sys.executable)
     _write_configuration(disk, "node")
     _write_configuration(disk, node.runtime)
-    registry_ca = f"/etc/{node.runtime}/certs.d/{REGISTRY_NAME}/ca.crt"
     # Let root log in with a key: without PAM, sshd refuses an account whose password starts with `!`.
     shadow = re.sub(r"^root:![^:]*", "root:*", Path("/etc/shadow").read_text(encoding="utf-8"), flags=re.MULTILINE)
     disk.write("/etc/shadow", shadow, 0o600)
-    disk.write("/root/.ssh/authorized_keys", (lab_keys / f"{LOGIN_KEY}.pub").read_text(encoding="ascii"), 0o600)
-    files = {
-        "/etc/hostname": f"{node.name}\n",
-        "/etc/hosts": hosts,
-        DELAY_FILE: f"{delay}\n",
-        registry_ca: (lab_keys / "tls.crt").read_text(encoding="ascii"),
-        # These files are empty, so that the machine's own files have no effect.
-        "/etc/resolv.conf": "",
-        **{f"/root/{name}": "" for name in (".bashrc", ".bash_profile", ".bash_login", ".profile", ".bash_history")},
-    }
-    for path, content in files.items():
-        disk.write(path, content)
-    disk.machine_path("/etc/kubernetes/manifests").mkdir(mode=0o700)
-    write_ssh_key(disk.machine_path(HOST_KEY), node.name)
-    _install_host_programs(disk)
-    for tool in tools:
-        shutil.copy2(tool, disk.machine_path(f"/usr/local/bin/{tool.name}"))
+    disk.write(DELAY_FILE, f"{delay}\n")
+    # These files are empty, so that the machine's own files have no effect.
+    for name in (".bashrc", ".bash_profile", ".bash_login", ".profile", ".bash_history"):
+        disk.write(f"/root/{name}", "")
     # dockerd starts its own containerd. Its daemon.json turns off Docker's network: all Pods use the host's network,
     # and Docker must not change the firewall rules that the lab's tests set.
     runtime = {"docker": ["dockerd"]} if node.runtime == "docker" else {"containerd": ["containerd"]}
@@ -149,6 +135,27 @@ def create_node(node: Node, hosts: str, delay: str, tools: list[Path]) -> None:
     else:
         disk.write("/usr/local/sbin/reboot", REBOOT, 0o755)
     node.install(services, {KUBERNETES: kubernetes_folder(node.lab)} if node.kubernetes else {})
+
+
+def write_common_files(node: Node, hosts: str, tools: list[Path], python: str) -> None:
+    """Write what every kind of host needs: its name, the lab's keys, and the lab's programs, which `python` runs."""
+    disk = node.disk
+    lab_keys = STATE / node.lab
+    disk.write("/root/.ssh/authorized_keys", (lab_keys / f"{LOGIN_KEY}.pub").read_text(encoding="ascii"), 0o600)
+    files = {
+        "/etc/hostname": f"{node.name}\n",
+        "/etc/hosts": hosts,
+        "/etc/resolv.conf": "",
+        f"/etc/{node.runtime}/certs.d/{REGISTRY_NAME}/ca.crt": (lab_keys / "tls.crt").read_text(encoding="ascii"),
+    }
+    for path, content in files.items():
+        disk.write(path, content)
+    disk.machine_path("/etc/kubernetes/manifests").mkdir(mode=0o700, parents=True)
+    disk.machine_path(HOST_KEY).parent.mkdir(exist_ok=True)
+    write_ssh_key(disk.machine_path(HOST_KEY), node.name)
+    _install_host_programs(disk, python)
+    for tool in tools:
+        shutil.copy2(tool, disk.machine_path(f"/usr/local/bin/{tool.name}"))
 
 
 def kubernetes_folder(lab: str) -> Path:
@@ -199,7 +206,7 @@ def _write_configuration(disk: HostDisk, host_type: str) -> None:
             disk.write(f"/{path.relative_to(FILES / host_type)}", path.read_text(encoding="utf-8"))
 
 
-def _install_host_programs(disk: HostDisk) -> None:
+def _install_host_programs(disk: HostDisk, python: str) -> None:
     """Copy the lab's own programs to a host's disk, so that editing the source does not change a running host."""
     library = disk.machine_path(LIBRARY)
     programs = library / "nornir_etcd/lab/host"
@@ -210,7 +217,7 @@ def _install_host_programs(disk: HostDisk) -> None:
     compileall.compile_dir(library, quiet=2, stripdir=str(library), prependdir=LIBRARY)
     # crictl must start quickly and needs no installed packages, so -S skips loading them.
     for name, flags in (("crictl", "-IS"), ("kubelet", "-I"), ("gateway", "-I")):
-        script = SCRIPT.format(python=sys.executable, flags=flags, library=LIBRARY, program=name)
+        script = SCRIPT.format(python=python, flags=flags, library=LIBRARY, program=name)
         disk.write(f"/usr/local/bin/{name}", script, 0o755)
 
 

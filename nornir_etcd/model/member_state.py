@@ -16,9 +16,11 @@ from nornir_etcd.etcd.numbers import MAX_INT64, quota_in
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.definition import FirstStart, first_start_of, hidden_flags_reason, starts_alike
+from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.host_paths import host_flags, known_mounts, with_host_paths
 from nornir_etcd.model.observation import DataDirectory, EndpointObservation, HostDetails, HostObservation
 from nornir_etcd.model.paths import Layout, layout
+from nornir_etcd.model.selinux import denial_fault
 from nornir_etcd.unknown import Maybe, Unknown
 
 KUBELET_DELAY_SECONDS = 60.0
@@ -356,6 +358,15 @@ class MemberState(Member):
         if not self.host.has(previous) or not self.has_definition:
             return False
         return abs(self.definition_mtime - self.host.files[previous].mtime) <= SAME_PUSH_SECONDS
+
+    @property
+    def selinux_fault(self) -> Fault | None:
+        """What SELinux has denied since the last attempt to start the member, if its etcd does not run."""
+        if not self.host.is_idle or not self.has_definition:
+            return None
+        container = self.host.container
+        began = max(container.created_ns / 1e9 if container else 0.0, self.definition_mtime)
+        return denial_fault(self.host.denials, began, self.paths)
 
     @property
     def is_overdue(self) -> bool:

@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
+from nornir_etcd.deployment.files.pod_edit import with_selinux_type
 from nornir_etcd.deployment.files.process import FILE_FLAGS
 from nornir_etcd.deployment.files.service import docker_options
 from nornir_etcd.deployment.modes import mode_of_definition, require_changeable
@@ -21,6 +22,7 @@ from nornir_etcd.model.definition import (
     METRICS_URL,
     FirstStart,
     image_of,
+    starts_alike,
     without_ca_fingerprint,
 )
 from nornir_etcd.model.fault import Fault
@@ -40,6 +42,9 @@ _READYZ_STARTUP_PROBE = r"(?m)^(( *)startupProbe:\n(?:\2 .*\n)*?\2 +path: )/read
 """The pattern of kubeadm's startup probe on /readyz. That probe fails for learners, so the kubelet would restart a
 learner that takes minutes to catch up.
 """
+SELINUX_TYPE = "spc_t"
+"""The SELinux type of etcd's Pod. In Debian's and Red Hat's policy, the usual container_t cannot use the host's data
+directory, and the kubelet does not relabel a hostPath volume."""
 JOIN_REMEDY = "add the member by hand, with `etcdctl member add` and the flags that it prints"
 _CANNOT_MOVE = "its etcd_deploy_mode cannot be changed"
 _METRICS = "listen-metrics-urls"
@@ -193,13 +198,39 @@ def definition_without_template(
 
 
 def adapt_to_host(rendered: str, member: MemberState) -> str:
-    """Return a rendered definition plus what must survive on the host: drop-ins, or the flags of a moving member.
+    """Return a rendered definition plus what its host needs: an SELinux type, drop-ins, or a moving member's flags.
 
     Raises:
         Uneditable: the definition cannot be edited.
     """
+    if not _keeps_running(member, rendered):
+        rendered = for_selinux(rendered, member)
     if member.paths.foreign and member.is_moving:
         return edited_in_place(in_expected_deploy_mode(member, rendered))
     if not member.definition:
         return rendered
     return require_changeable(member.deploy_mode).with_additions(rendered, member.definition)
+
+
+def _keeps_running(member: MemberState, rendered: str) -> bool:
+    """Whether the member runs with the rendered definition, so that any addition would restart it."""
+    return member.definition is not None and starts_alike(member.definition, rendered) and not member.host.is_idle
+
+
+def for_selinux(text: str, member: MemberState) -> str:
+    """Return a manifest with the SELinux type that it needs on the member's host. A unit needs none.
+
+    A member keeps the type if SELinux is switched off later, so that this does not restart it.
+
+    Raises:
+        Uneditable: the manifest cannot be edited.
+    """
+    if not member.deploy_mode.is_run_by_kubelet:
+        return text
+    if not member.host.has_selinux and SELINUX_TYPE not in (member.definition or ""):
+        return text
+    try:
+        return with_selinux_type(text, SELINUX_TYPE)
+    except ValueError as error:
+        remedy = f"give the Pod `seLinuxOptions: {{type: {SELINUX_TYPE}}}` in its template"
+        raise Uneditable(member.name, Fault(f"{member.paths.definition}: {error}", remedy)) from error

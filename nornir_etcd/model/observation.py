@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from nornir_etcd.model.apiserver import ApiServer
     from nornir_etcd.model.exposure import Exposure, ExposureTarget
     from nornir_etcd.model.machine import Boot, OtherEtcd
+    from nornir_etcd.model.selinux import AccessDenial
 
 
 MAX_CLOCK_OFFSET_SECONDS = 1.0
@@ -249,6 +250,8 @@ class HostObservation:
     host_details: Maybe[HostDetails] = NOT_READ  # read if something may be changed on the host
     # The reason why each peer rejects the member's TLS handshake, by address. Only a deep observation reads this.
     handshakes: dict[str, str] = field(default_factory=dict)
+    has_selinux: bool = False  # whether SELinux is enforcing or permissive
+    denials: tuple[AccessDenial, ...] = ()  # what SELinux has lately denied to etcd or to a runtime
     refuses_ssh: bool = False  # whether nothing listens on its SSH port
     boot: Maybe[Boot] = NOT_READ  # read with the host details
     other_etcds: Maybe[tuple[OtherEtcd, ...]] = NOT_READ  # not in the inventory; only read before the machine stops

@@ -13,6 +13,7 @@ from nornir_etcd.images.reference import parse_reference
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.observation import ClusterObservation, HostObservation
 from nornir_etcd.model.paths import layout
+from nornir_etcd.model.selinux import AccessDenial, parse_denials
 from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.ssh.result import CompletedScript, last_lines
 from nornir_etcd.ssh.run import run_script
@@ -111,6 +112,12 @@ def run_log_script(host: Host, config: Config, member: Member, script: str) -> C
     with add_timeout_remedy():
         deadline = member.settings.etcd_host_timeout
         return run_script(host, config, script, deadline=deadline, check=False, purpose="read etcd's log")
+
+
+def read_denials(task: Task, member: Member) -> tuple[AccessDenial, ...]:
+    """Return what SELinux has lately denied to etcd or to a runtime on the task's host."""
+    script = f"{load_scripts('observe/scripts/selinux.sh')}\ndenials"
+    return parse_denials(run_log_script(task.host, task.nornir.config, member, script).stdout.decode(errors="replace"))
 
 
 def observe_registry(

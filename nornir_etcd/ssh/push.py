@@ -38,7 +38,7 @@ from nornir.core.inventory import Host
 from nornir_etcd.exceptions import CommandFailed
 from nornir_etcd.ssh.obstacles import write_failure_remedy
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.util.shell_scripts import load_scripts, shell_call
+from nornir_etcd.util.shell_scripts import PLACING, load_scripts, shell_call
 
 STAGED_PREFIX = ".nornir-etcd-"
 """The name prefix of staged files and symlinks. A push removes such files if an interrupted push has left them."""
@@ -200,6 +200,7 @@ class MakeDirectory(NamedTuple):
             check_owner(self.path, self.owner)
             script.commit.append(shell_call("own", self.path, self.path, self.owner))
         script.commit.append(shell_call("set_mode", self.path, f"{self.mode:o}"))
+        script.commit.append(shell_call("persist", self.path, posixpath.dirname(self.path)))
 
 
 class MakeUser(NamedTuple):
@@ -244,13 +245,14 @@ class SwitchDirectory:
         folder = f"{self.path}/{name}"
         script.stage.append(shell_call("link_can_stand", data))
         # The kubelet also uses 0755: the parent directory and each file's mode decide who can read the files.
-        script.stage.append(shell_call("make_directory", folder, "755"))
+        script.stage.append(shell_call("make_directory", folder, "755", data))
         script.undo.append(f"{shell_call('links_to', data, name)} || {shell_call('rm -rf', folder)}")
         for file, content, mode in self.files:
             if "/" in file or file.startswith("."):
                 raise ValueError(f"{self.path}: {file!r} is not a plain file name")
             script.stage.append(shell_call("link_can_stand", f"{self.path}/{file}"))
             script.write(f"{self.path}/{file}", f"{folder}/{file}", content, mode, self.owner)
+        script.stage.append(shell_call("persist", folder))
         script.link(data, name)
         for file, _, _ in self.files:
             script.link(f"{self.path}/{file}", f"..data/{file}")
@@ -330,8 +332,8 @@ def push_items(host: Host, config: Config, items: Sequence[PushItem], *, deadlin
 
     All steps that can fail come first: everything is written to temporary names, flushed to disk and checked (by
     SHA-256 if the host has sha256sum, otherwise by size). If this fails or the connection breaks, the host is
-    unchanged. Then each item is renamed into place in the given order. So a single file is never incomplete. But if the
-    host crashes between two renames, only the first one is done.
+    unchanged. Then each item is renamed into place in the given order, and each rename is flushed. So a single file is
+    never incomplete. But if the host crashes between two renames, only the first one is done.
 
     Two pushes into one folder must not overlap, because each removes the other's staged files as leftovers. Commands
     ensure that with the host's lock.
@@ -379,7 +381,7 @@ def build_script(items: Sequence[PushItem], token: str) -> tuple[str, bytes]:
         item.add_to(script)
     stale = [f"{quote(folder)}/{STAGED_PREFIX}*" for folder in dict.fromkeys(script.folders)]
     undo = (*script.undo, '[ -n "$committing" ] || { :', *script.undo_uncommitted[::-1], "}")
-    functions = load_scripts("ssh/failing.sh", "ssh/obstacles.sh", "ssh/push.sh", work="push")
+    functions = load_scripts(*PLACING, "ssh/obstacles.sh", "ssh/push.sh", work="push")
     lines = [functions, "clean() {", *undo, "} 2>/dev/null"]
     if stale:
         lines.append(f"rm -f {' '.join(stale)}")

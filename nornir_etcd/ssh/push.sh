@@ -1,6 +1,7 @@
 # shellcheck shell=sh
 # These functions put files, directories and symlinks in place. push.py appends the function `clean`, then the calls
-# that check and stage every item, and then the calls that rename the items into place.
+# that check and stage every item, and then the calls that rename the items into place. They need
+# labels.sh, rename.sh and obstacles.sh.
 
 links_to() { [ -L "$1" ] && [ "$(readlink "$1")" = "$2" ]; }
 device() { stat -c %d "$1" 2>/dev/null; }
@@ -20,6 +21,7 @@ stage_file() {
     if command -v sha256sum >/dev/null; then sum=$(checksum "$2"); [ "${sum%% *}" = "$4" ]
     else [ "$(wc -c <"$2")" -eq "$3" ]; fi || fail "$1" 'its content arrived incomplete'
     attempt "$1" chmod "$5" "$2"
+    label "$1" "$2"
 }
 # stage_rewrite PATH BYTES UNCHANGED WATCHED STAGING KEPT NAME SHA256 MODE: stages a file under NAME, and sets `staged`
 # to its path. `staged` is empty if PATH already has the digest UNCHANGED. See obstacles.sh for `real` and `link`.
@@ -46,15 +48,18 @@ keep_access() {
 # put_rewritten PATH STAGED REAL LINK: renames STAGED to REAL, and recreates PATH as a symlink if LINK is set.
 put_rewritten() {
     [ -z "$2" ] || put "$2" "$3"
-    [ -z "$4" ] || attempt "$1" ln -s "$4" "$1"
+    [ -n "$4" ] || return 0
+    attempt "$1" ln -s "$4" "$1"
+    persist "${1%/*}/"
 }
 make_user() {
     id -u "$1" >/dev/null 2>&1 ||
         attempt "user $1" useradd --system --user-group --no-create-home --home-dir / --shell /usr/sbin/nologin "$1"
 }
-# give_access PATH STAGED: gives the staged file the owner and mode of the file that it replaces.
+# give_access PATH STAGED: gives the staged file the owner, mode and label of the file that it replaces.
 give_access() {
     [ -e "$1" ] || return 0
+    keep_label "$1" "$2"
     attempt "$1" chown "$(stat -L -c %u:%g "$1")" "$2"
     attempt "$1" chmod "$(stat -L -c %a "$1")" "$2"
 }
@@ -62,14 +67,18 @@ own() { attempt "$1" chown "$3" "$2"; }
 keep_copy() {
     why=$(set -C; umask 077; { dd if="$1" conv=fsync >"$2"; } 2>&1) || fail "$1" "cannot be copied: ${why%%"$newline"*}"
 }
-stage_link() { attempt "$1" ln -s "$3" "$2"; }
+stage_link() {
+    attempt "$1" ln -s "$3" "$2"
+    label "$1" "$2"
+}
+# make_directory PATH MODE [REPLACED]: creates a folder. It gets the label of the folder REPLACED, if that exists.
 make_directory() {
     [ ! -L "$1" ] && [ ! -e "$1" ] || fail "$1" 'is not a directory'
     attempt "$1" mkdir "$1"
     attempt "$1" chmod "$2" "$1"
+    if [ -e "${3-}" ]; then keep_label "$3" "$1"; else label_by_policy "$1" "$1"; fi
 }
 set_mode() { [ "$(stat -c %a "$1" 2>/dev/null)" = "$2" ] || attempt "$1" chmod "$2" "$1"; }
-put() { attempt "$2" mv -fT "$1" "$2"; }
 put_content() { if [ -f "$2" ]; then attempt "$2" dd if="$1" of="$2" conv=fsync; else put "$1" "$2"; fi; }
 # put_link STAGED PATH TARGET: fails if the staged link is needed but gone, because the old target may be removed next.
 put_link() { links_to "$2" "$3" || put "$1" "$2"; }

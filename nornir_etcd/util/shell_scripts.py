@@ -5,6 +5,8 @@ from pathlib import Path
 from shlex import quote
 
 _PACKAGE = Path(__file__).parents[1]
+PLACING = ("ssh/failing.sh", "ssh/labels.sh", "ssh/rename.sh")
+"""The scripts that every script needs which puts a file in its place on a host. They need the variable `work`."""
 
 
 def load_scripts(*paths: str, **variables: object) -> str:

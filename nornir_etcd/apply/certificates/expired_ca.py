@@ -6,7 +6,7 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.apiserver.pod import await_ready, read_pod
 from nornir_etcd.apply.deployment.await_member import await_member
-from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS
+from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS, control_member
 from nornir_etcd.deployment.runtimes import runtime
 from nornir_etcd.etcd_client.route import reset_connection
 from nornir_etcd.model.apiserver import parse_apiserver
@@ -47,7 +47,7 @@ def restart_member(task: Task, cluster: Cluster, observation: ClusterObservation
     """
     member = cluster_state(cluster, observation).member(task.host.name)
     script = stop_start_for(member).restart(member)
-    run_script(task.host, task.nornir.config, script, deadline=PUSH_DEADLINE_SECONDS, purpose="restart etcd")
+    control_member(task, member, script, "restart etcd")
     reset_connection(task.host, member.address)
     task.run(task=await_member, cluster=cluster, observation=observation, restarted=True)
     return Result(task.host, changed=True)

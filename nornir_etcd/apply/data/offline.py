@@ -23,7 +23,7 @@ from nornir_etcd.plan.data.offline import tool_obstacle
 from nornir_etcd.plan.stop_start import stop_start_for
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.unknown import Unknown
-from nornir_etcd.util.shell_scripts import load_scripts, shell_call
+from nornir_etcd.util.shell_scripts import PLACING, load_scripts, shell_call
 
 WORK = "defragmentation"
 
@@ -82,7 +82,7 @@ def _run_offline_script(task: Task, member: MemberState, call: str) -> None:
     settings = member.settings
     paths = {"database": member.paths.database, "staging": member.paths.defragmenting}
     finish = f"{cleanup_script(member)}\n{stop_start_for(member).start(member)}"
-    parts = ("ssh/failing.sh", "ssh/finally.sh", "plan/stop_start/database.sh", "apply/data/offline.sh")
+    parts = (*PLACING, "ssh/finally.sh", "plan/stop_start/database.sh", "apply/data/offline.sh")
     seconds = member.maintenance_seconds
     script = f"{load_scripts(*parts, work=WORK, finish=finish, seconds=seconds, **paths)}\n{call}"
     deadline = settings.etcd_start_timeout + seconds + 3 * PUSH_DEADLINE_SECONDS

@@ -30,7 +30,7 @@ defragment() {
     attempt "$staging" chown -h "$owner" "$staging" "$staging/member" "${new%/*}"
     # Try the link while the member still runs, because not every file system has hard links.
     attempt "$new" ln -f "$database" "$new"
-    sync "${staging%/*}" 2>/dev/null
+    persist "${staging%/*}"
     (eval "$1") </dev/null || exit
     left=30
     while users=$(holders "$database") && [ -n "$users" ]; do
@@ -55,11 +55,12 @@ replace() {
     [ -s "$new" ] && [ ! "$new" -ef "$old" ] || fail "$database" 'is unchanged: the tool has written no new file'
     attempt "$new" chown -h "$owner" "$new"
     attempt "$new" chmod "$mode" "$new"
-    sync "$new" 2>/dev/null || sync
+    keep_label "$database" "$new"
+    persist "$new"
     [ "$database" -ef "$old" ] && [ -z "$(holders "$old")" ] || fail "$database" "$started"
     attempt "$database" mv -fT "$new" "$database"
     [ -z "$(holders "$old")" ] || { mv -fT "$old" "$database"; fail "$database" "$started"; }
-    sync "${database%/*}" 2>/dev/null || sync
+    persist "${database%/*}"
 }
 
 # resume: waits for the script of an earlier run, then cleans up and starts the member, in case that script did not.

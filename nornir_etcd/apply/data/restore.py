@@ -30,7 +30,7 @@ from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.ssh.deadline import UNTIL_STALLED
 from nornir_etcd.ssh.result import last_lines
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.util.shell_scripts import load_scripts, shell_call
+from nornir_etcd.util.shell_scripts import PLACING, load_scripts, shell_call
 
 COUNT_TIMEOUT_SECONDS = 60.0
 """Seconds for a member to count its keys, in addition to the time for the size of its database."""
@@ -211,7 +211,7 @@ def _run_functions(task: Task, member: Member, *lines: str) -> Result:
         "removed": REMOVED_INFIX,
     }
     stamp = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
-    parts = ("ssh/failing.sh", "ssh/progress.sh", "ssh/rename.sh", *UNUSED_SCRIPTS, "apply/data/restore.sh")
+    parts = (*PLACING, "ssh/progress.sh", *UNUSED_SCRIPTS, "apply/data/restore.sh")
     functions = load_scripts(*parts, work="restore", stamp=stamp, **values)
     script = "\n".join((functions, *lines))
     completed = run_script(

@@ -6,6 +6,7 @@
 
 is_there() { [ -L "$1" ] || [ -e "$1" ]; }
 move() { rename "$1" "$2"; printf -- '- %s\n+ %s\n' "$1" "$2"; }
+remove() { ! is_there "$1" || { rm -f "$1"; persist "${1%/*}/"; }; }
 # set_aside PATH NAME: renames PATH to NAME, or to NAME-2 and so on if that name is taken.
 set_aside() {
     aside=$2 count=2
@@ -23,7 +24,7 @@ take_out() {
 # take_out_etcd MANIFEST KEPT: like take_out, for a member. If the data was already swapped, the manifest belongs to the
 # restored data. It is then removed, so that KEPT remains the manifest from before the restore.
 take_out_etcd() {
-    if is_replaced; then rm -f "$1"; else take_out "$1" "$2"; fi
+    if is_replaced; then remove "$1"; else take_out "$1" "$2"; fi
 }
 # end_defragmentation FOLDER FINISH: ends an offline defragmentation in FOLDER, whose script outlives its controller and
 # starts the member at its end. FINISH is offline_finish.sh. The script holds the lock until it has ended.
@@ -102,12 +103,13 @@ settle() {
     done
     # A recovery needs its recorded revision for as long as the replaced data marks it as unfinished.
     rm -f "${member%/*}"/.replay-*.revision
+    persist "${member%/*}"
 }
 # keep KEPT [MANIFEST CLEARED]: removes the previous manifest, and settles the data. If the host has yet to join,
 # another tool's manifest is kept as CLEARED, which preserves its owner or its symlink.
 keep() {
-    if [ -n "${2-}" ] && is_there "$1" && ! is_there "$2"; then attempt "$1" mv -fT "$1" "$3"; fi
-    rm -f "$1"
+    if [ -n "${2-}" ] && is_there "$1" && ! is_there "$2"; then put "$1" "$3"; fi
+    remove "$1"
     remove_unused
     settle
 }

@@ -22,7 +22,7 @@ from nornir_etcd.plan.data.restoration import REVISION_BUMP, Restoration
 from nornir_etcd.settings.problems import short_repr
 from nornir_etcd.signers import private_files
 from nornir_etcd.ssh.upload import upload, use_upload
-from nornir_etcd.util.shell_scripts import load_scripts, shell_call
+from nornir_etcd.util.shell_scripts import PLACING, load_scripts, shell_call
 
 TOOL_SECONDS = 600
 """Seconds for etcd's restore tool, in addition to the time for the size of the database."""
@@ -182,6 +182,6 @@ def restore_script(member: Member, new: RestoreArguments) -> str:
     check = "" if new.checksum else run(image, f"{name}-check", folders, *tool, "status", new.snapshot)
     paths = {"made": restored_folder(member, new.token), "staging": staging, "snapshot": new.snapshot}
     functions = load_scripts(
-        "ssh/failing.sh", "ssh/progress.sh", "apply/data/restore_data.sh", work="restore", token=new.token, **paths
+        *PLACING, "ssh/progress.sh", "apply/data/restore_data.sh", work="restore", token=new.token, **paths
     )
     return "\n".join([functions, shell_call("restore", restore, check)])

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Restores the file `snapshot` into the folder `made`, as the data of a member. The tool writes to `staging`, so that
-# `made` only appears once it is complete. It needs failing.sh and progress.sh.
+# `made` only appears once it is complete. It needs labels.sh, rename.sh and progress.sh.
 : "${made?}" "${token?}" "${staging?}" "${snapshot?}"
 
 # etcd allocates two WAL files of 64 MB each (server/storage/wal/file_pipeline.go).
@@ -19,7 +19,7 @@ restore() {
     ! is_made || exit 0
     umask 077
     data=${made%/*}
-    [ -d "$data" ] || attempt "$data" mkdir -p "$data"
+    [ -d "$data" ] || { attempt "$data" mkdir -p "$data"; label_by_policy "$data" "$data"; }
     # The folders of interrupted or abandoned restores can be deleted, because no etcd has used them.
     for old in "$data"/.restoring-* "${made%"$token"}"*; do [ ! -d "$old" ] || attempt "$old" rm -rf "$old"; done
     check_member "$data"
@@ -31,14 +31,18 @@ restore() {
     attempt "$staging" mkdir "$staging"
     trap 'rm -rf "$staging"' EXIT
     trap 'exit 129' HUP INT TERM PIPE
-    output=$(eval "$2" 2>&1) || fail "$snapshot" "the database is damaged: $(printf '%s\n' "$output" | reason)"
-    output=$(eval "$1" 2>&1) || fail "$staging" "the snapshot was not restored: $(printf '%s\n' "$output" | reason)"
+    output=$(eval "$2" 2>&1) || fail "$snapshot" "the database is damaged: $(reason "$output" $?)"
+    output=$(eval "$1" 2>&1) || fail "$staging" "the snapshot was not restored: $(reason "$output" $?)"
     [ -d "$staging/data/member/wal" ] || fail "$staging" 'the tool of the image has restored no data'
+    label "$data/member" "$staging/data/member"
     with_progress flushed sync
     # Another run may have been faster.
-    mv -T "$staging/data/member" "$made" 2>/dev/null || is_made || fail "$made" 'cannot be created'
+    why=$(mv -T "$staging/data/member" "$made" 2>&1) || is_made || fail "$made" "cannot be created: $why"
+    persist "$data"
 }
 
-# reason: prints the error of etcd's tool. Its log is in lines of JSON, and a panic prints its stack trace after the
-# reason.
-reason() { grep -e '^Error: ' -e '^panic: ' -e '"fatal"' || cat; }
+# reason OUTPUT STATUS: prints the error of etcd's tool, or else the last line of what should have started it. The tool's
+# log is in lines of JSON, and a panic prints its stack trace after the reason.
+reason() {
+    printf '%s\n' "$1" | grep -e '^Error: ' -e '^panic: ' -e '"fatal"' || printf '%s\n' "${1:-exit status $2}" | tail -n 1
+}

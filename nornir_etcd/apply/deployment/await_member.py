@@ -360,7 +360,8 @@ def container_log(task: Task, cluster: Cluster) -> Result:
     """Return the lines in the newest etcd container's log that explain a failure.
 
     Returns no lines if the container is older than the manifest or the boot, because the kubelet has not acted since.
-    The result's `unnamed` has the addresses of peers that the member rejected (`rejected_peer_addresses`).
+    The result's `unnamed` has the addresses of peers that the member rejected (`rejected_peer_addresses`), and its
+    `denial` what SELinux has denied to the member.
 
     Args:
         task: the Nornir task.
@@ -370,9 +371,11 @@ def container_log(task: Task, cluster: Cluster) -> Result:
         RemoteError: the host could not be read or changed.
     """
     host: HostObservation = observe_host(task, cluster, host_details=True).result
-    log = read_container_log(task.host, task.nornir.config, cluster.member(task.host.name), host, LOG_LINES)
+    member = MemberState.of(cluster.member(task.host.name), host)
+    log = read_container_log(task.host, task.nornir.config, member, host, LOG_LINES)
     lines = truncated_lines(log) if log else []
-    return Result(task.host, result=_explaining_lines(lines), unnamed=rejected_peer_addresses(lines))
+    unnamed = rejected_peer_addresses(lines)
+    return Result(task.host, result=_explaining_lines(lines), unnamed=unnamed, denial=member.selinux_fault)
 
 
 def _explaining_lines(lines: list[str]) -> list[str]:

@@ -16,7 +16,7 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.deployment.await_member import await_member, await_stop, stop_remedy
 from nornir_etcd.apply.deployment.write import archived_definition_path, complete_definition, rewritten_files
-from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS, member_state
+from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS, control_member, member_state
 from nornir_etcd.deployment.modes import require_changeable
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
 from nornir_etcd.etcd_client.route import reset_connection
@@ -30,8 +30,7 @@ from nornir_etcd.observe.host import observe_host
 from nornir_etcd.plan.deployment.diffs import move_diff
 from nornir_etcd.ssh.push import MakeDirectory, PushItem, RunScript, WriteFile, push_items
 from nornir_etcd.ssh.result import last_lines
-from nornir_etcd.ssh.run import run_script
-from nornir_etcd.util.shell_scripts import load_scripts, shell_call
+from nornir_etcd.util.shell_scripts import PLACING, load_scripts, shell_call
 
 PORTS_PATTERN = f"{CLIENT_PORT:04X}|{PEER_PORT:04X}"
 """A pattern for etcd's client and peer ports, in hexadecimal as in /proc/net/tcp."""
@@ -132,7 +131,7 @@ def stop_other_mode(task: Task, member: MemberState) -> None:
     if not scripts and not member.move_has_begun:
         return
     scripts.append(_move_function("finish", paths.condition, paths.moving, paths.other.moving).script)
-    run_script(task.host, task.nornir.config, "\n".join(scripts), deadline=PUSH_DEADLINE_SECONDS, purpose="stop etcd")
+    control_member(task, member, "\n".join(scripts), "stop etcd")
     waited = await_stop(task, other)
     # A runtime that does not answer starts nothing. The script that renames the data finds any etcd that still runs.
     if waited.exit_status == 1:
@@ -167,9 +166,7 @@ def _switch_deploy_mode(task: Task, member: MemberState, items: Sequence[PushIte
 
 def _move_function(name: str, *arguments: str) -> RunScript:
     """Return a script that calls a function of move.sh."""
-    functions = load_scripts(
-        "ssh/failing.sh", "ssh/rename.sh", "apply/deployment/move.sh", work="move", ports=PORTS_PATTERN
-    )
+    functions = load_scripts(*PLACING, "apply/deployment/move.sh", work="move", ports=PORTS_PATTERN)
     return RunScript(f"{functions}\n{shell_call(name, *arguments)}")
 
 
@@ -185,10 +182,4 @@ def _finish_move(task: Task, member: MemberState) -> None:
         [] if previous_mode.is_run_by_kubelet else [previous_mode.file]
     )  # A static Pod's manifest was already removed to stop the Pod.
     finish = _move_function("finish", paths.condition, paths.moving, paths.other.moving, *unit).script
-    run_script(
-        task.host,
-        task.nornir.config,
-        f"{stop}\n{finish}",
-        deadline=PUSH_DEADLINE_SECONDS,
-        purpose="finish moving the member",
-    )
+    control_member(task, member, f"{stop}\n{finish}", "finish moving the member")

@@ -10,10 +10,11 @@ await_ports() {
     fail "$1" 'is stopped, and another process listens on the ports of etcd'
 }
 
+link() { ln "$@" 2>/dev/null && persist "${3%/*}/"; }
 # keep FILE KEPT: creates KEPT as a hard link to FILE, or as a copy on another file system.
-keep() { [ ! -e "$1" ] || ln -f "$1" "$2" 2>/dev/null || duplicate "$1" "$2"; }
+keep() { [ ! -e "$1" ] || link -f "$1" "$2" || duplicate "$1" "$2"; }
 # put_back KEPT FILE: creates FILE from KEPT in the same way, unless FILE exists.
-put_back() { [ -e "$2" ] || ln "$1" "$2" 2>/dev/null || duplicate "$1" "$2"; }
+put_back() { [ -e "$2" ] || link -- "$1" "$2" || duplicate "$1" "$2"; }
 # archive FILE ARCHIVED: moves a manifest or unit to where it starts nothing.
 archive() { [ ! -e "$1" ] || rename "$1" "$2"; }
 
@@ -22,7 +23,9 @@ archive() { [ ! -e "$1" ] || rename "$1" "$2"; }
 leave_pod() {
     attempt "$2" systemctl daemon-reload
     attempt "$2" systemctl --quiet enable "$2"
+    persist /etc/systemd/system/*.wants
     attempt "$1" rm -f "$1"
+    persist "${1%/*}/"
     (eval "$3") || exit 1
     await_ports "$1"
 }
@@ -37,5 +40,6 @@ finish() {
     condition=$1; shift
     attempt "$condition" rm -f "$@" "$condition"
     rmdir "${condition%/*}" 2>/dev/null
+    persist "${condition%/*/*}"
     attempt "$condition" systemctl daemon-reload
 }

@@ -13,7 +13,7 @@ from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import Layout, layout
 from nornir_etcd.model.state import quorum_member_list
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.util.shell_scripts import load_scripts
+from nornir_etcd.util.shell_scripts import PLACING, load_scripts
 
 STOP_SECONDS = 60
 """Time for a Pod to stop: a kubelet reads its folder at least every 20 s, and the Pod's grace period is 30 s."""
@@ -38,7 +38,7 @@ def restart_taken_out(task: Task, member: Member) -> None:
     seconds = min(STOP_SECONDS, settings.etcd_start_timeout)
     pause = settings.etcd_restart_pause_ms / 1000
     scripts = {"await_stop": deploy_mode_of(settings).runtime.await_stop(seconds), "put_back": _put_back_script(member)}
-    parts = ("ssh/failing.sh", "ssh/finally.sh", "plan/stop_start/end_watches.sh", "apply/deployment/take_out.sh")
+    parts = (*PLACING, "ssh/finally.sh", "plan/stop_start/end_watches.sh", "apply/deployment/take_out.sh")
     script = load_scripts(*parts, work="restart", pause=f"{pause:g}", port=member.client_port, **files, **scripts)
     deadline = seconds + pause + PUSH_DEADLINE_SECONDS
     run_script(task.host, task.nornir.config, script, deadline=deadline, purpose="restart etcd")

@@ -6,6 +6,7 @@
 
 set -f
 addresses=$(listeners)
+keep_label "$manifest" "$next"
 finally "$put_back"
 attempt "$manifest" mv -fT "$manifest" "$out"
 attempt "$next" mv -fT "$next" "$out"

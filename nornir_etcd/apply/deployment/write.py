@@ -8,7 +8,7 @@ from nornir_etcd.apply.deployment.await_member import await_member, not_started_
 from nornir_etcd.apply.deployment.render import render_definition
 from nornir_etcd.apply.deployment.take_out import next_manifest_path, restart_taken_out
 from nornir_etcd.apply.installed import certificates_for
-from nornir_etcd.apply.task_host import member_state, poll_until_ok, refuse_read_only, write_to_host
+from nornir_etcd.apply.task_host import control_member, member_state, poll_until_ok, refuse_read_only, write_to_host
 from nornir_etcd.deployment.modes import ChangeableMode
 from nornir_etcd.etcd_client.route import reset_connection
 from nornir_etcd.exceptions import StepFailed
@@ -22,12 +22,9 @@ from nornir_etcd.model.state import is_healthy
 from nornir_etcd.plan.deployment.ansible_role import is_deployed_by_role
 from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.push import MakeDirectory, PushItem, RewriteFile, WriteFile
-from nornir_etcd.ssh.run import run_script
 from nornir_etcd.unknown import Unknown
 from nornir_etcd.workspace import templates, workspace_folder
 
-RESTART_DEADLINE_SECONDS = 60.0
-"""Time limit for installing etcd's binaries and asking systemd for a restart. The restart itself is not awaited."""
 IMAGE_POLL_SECONDS = 1.0
 """Pause between checks of a container that the kubelet is about to replace, which takes 7 to 17 s (kubelet 1.36)."""
 
@@ -128,7 +125,7 @@ def rewritten_files(member: MemberState, text: str) -> list[RewriteFile]:
 def _restart(task: Task, member: MemberState, text: str) -> None:
     """Restart a service with its new files. This does nothing for a static Pod, which the kubelet restarts."""
     if isinstance(member.deploy_mode, ChangeableMode) and (script := member.deploy_mode.restart(text)):
-        run_script(task.host, task.nornir.config, script, deadline=RESTART_DEADLINE_SECONDS, purpose="start etcd")
+        control_member(task, member, script, "start etcd")
 
 
 def complete_definition(

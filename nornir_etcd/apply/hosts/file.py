@@ -15,7 +15,7 @@ from nornir_etcd.ssh.deadline import UNTIL_STALLED
 from nornir_etcd.ssh.obstacles import write_failure_remedy
 from nornir_etcd.ssh.result import last_lines
 from nornir_etcd.ssh.run import run_script, start_script
-from nornir_etcd.util.shell_scripts import load_scripts, shell_call
+from nornir_etcd.util.shell_scripts import PLACING, load_scripts, shell_call
 from nornir_etcd.util.textfile import convert_read_errors
 
 _WORK = "put_file"
@@ -136,7 +136,7 @@ def replace_file(task: Task, expected: ExpectedFile, change: FileChange, source:
 
 
 def _script(path: str, function: str, *arguments: object) -> str:
-    scripts = ("ssh/failing.sh", "ssh/obstacles.sh", "ssh/progress.sh", "ssh/push.sh", "apply/hosts/file.sh")
+    scripts = (*PLACING, "ssh/obstacles.sh", "ssh/progress.sh", "ssh/push.sh", "apply/hosts/file.sh")
     return f"{load_scripts(*scripts, work=_WORK, path=path)}\n{shell_call(function, *map(str, arguments))}"
 
 

@@ -1,5 +1,6 @@
 # shellcheck shell=sh
-# These functions read and replace the file `path` for the task `put_file`. They need obstacles.sh, progress.sh and push.sh.
+# These functions read and replace the file `path` for the task `put_file`. They need progress.sh, and push.sh with
+# what that needs.
 : "${path?}"
 private=''
 

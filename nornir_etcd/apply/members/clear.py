@@ -14,7 +14,7 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.deployment.await_member import await_stop, stop_remedy
 from nornir_etcd.apply.deployment.move import stop_other_mode
-from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS, member_state, write_to_host
+from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS, control_member, member_state, write_to_host
 from nornir_etcd.deployment.modes import ChangeableMode
 from nornir_etcd.etcd.durations import seconds_to_read
 from nornir_etcd.exceptions import StepFailed
@@ -29,7 +29,7 @@ from nornir_etcd.ssh.push import RunScript, WriteFile
 from nornir_etcd.ssh.result import last_lines, script_error
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.unknown import Unknown
-from nornir_etcd.util.shell_scripts import load_scripts, shell_call
+from nornir_etcd.util.shell_scripts import PLACING, load_scripts, shell_call
 
 PURGE_DEADLINE_SECONDS = 120.0
 """Time limit for deleting a member's data, in addition to the time for the size of its database."""
@@ -123,7 +123,7 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
             )
         stop_other_mode(task, member)
         if isinstance(deploy_mode, ChangeableMode) and (stop := deploy_mode.stop()):
-            _run_removal(task, stop, PUSH_DEADLINE_SECONDS)
+            control_member(task, member, stop, "remove etcd from the host")
     diff = _run_removal(task, stop_script(paths, dry_run=is_dry_run), PUSH_DEADLINE_SECONDS)
     if not is_dry_run:
         _require_stop(task, member)
@@ -138,7 +138,7 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
 
 def _copy_manifest_script(paths: Layout) -> RunScript:
     """Return the script that copies the manifest with its owner and mode, or as a symlink, for a later rejoin."""
-    functions = load_scripts("ssh/failing.sh", "ssh/rename.sh", work="clear")
+    functions = load_scripts(*PLACING, work="clear")
     call = shell_call("duplicate", paths.definition, paths.cleared)
     return RunScript(f"{functions}\n[ ! -e {quote(paths.definition)} ] || {call}")
 
@@ -253,4 +253,4 @@ def clear_script(
 
 def _script_functions(*, dry_run: bool, purge: bool = False) -> str:
     switches = {"dry": "yes" if dry_run else "", "purge": "yes" if purge else ""}
-    return load_scripts("ssh/failing.sh", *UNUSED_SCRIPTS, "apply/members/clear.sh", work="clear", **switches)
+    return load_scripts(*PLACING, *UNUSED_SCRIPTS, "apply/members/clear.sh", work="clear", **switches)

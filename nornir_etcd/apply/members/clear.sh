@@ -3,7 +3,7 @@
 # With `dry` it only prints. With `purge` it deletes the data instead of renaming it.
 : "${dry?}" "${purge?}"
 
-act() { [ -n "$dry" ] || attempt "$@"; }
+act() { [ -n "$dry" ] || { attempt "$@"; persist "${1%/*}/"; }; }
 is_there() { [ -L "$1" ] || [ -e "$1" ]; }
 is_folder() { [ -d "$1" ] && [ ! -L "$1" ]; }
 is_mounted() {

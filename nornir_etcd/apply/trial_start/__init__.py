@@ -13,5 +13,6 @@ it differs in three ways:
 For example, somebody has added a mistyped flag to a unit without restarting the service. The trial exits with etcd's
 error about that flag, and the gate refuses to stop the member.
 
-Begin with `run`. `alone` rewrites the flags, and `pod` and `service` build the script for each deploy mode.
+Begin with `run`. `alone` rewrites the flags, `pod` and `service` build the script for each deploy mode, and `result`
+reads its output.
 """

@@ -5,7 +5,7 @@ as a flag that is also set by a variable.
 """
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 
 from nornir_etcd.deployment.files.arguments import flag_name, variable_name
 from nornir_etcd.deployment.files.config_edit import edited_config
@@ -22,13 +22,16 @@ MAX_ELECTION_MS = 50000  # maxElectionMs in server/embed/config.go
 _URL = r"(https?://)(\[[^\]]+\]|[^:/\[]+)(:.*)"
 
 
-def trial_invocation(invocation: Invocation, scratch: str, is_local: Callable[[str], bool]) -> Invocation:
+def trial_invocation(
+    invocation: Invocation, scratch: str, is_local: Callable[[str], bool], kept_logs: Collection[str] = ()
+) -> Invocation:
     """Return a copy of etcd's invocation for a trial start: a single-member cluster on loopback, with empty data.
 
     Args:
         invocation: the arguments, environment and configuration of the member's next start.
         scratch: an empty folder for the data. The caller must provide the returned `config` there, as the file config.
         is_local: returns whether the host has an address. Any other address stays, so that etcd fails on it.
+        kept_logs: the files in --log-outputs that the trial may write to.
 
     Raises:
         ValueError: the configuration file cannot be edited; the message has one line.
@@ -37,7 +40,7 @@ def trial_invocation(invocation: Invocation, scratch: str, is_local: Callable[[s
     changes = (
         {"data-dir": f"{scratch}/data"}
         | _network_changes(flags, is_local)
-        | _logging_changes(flags)
+        | _logging_changes(flags, kept_logs)
         | _election_changes(flags)
     )
     if flags.get("wal-dir"):
@@ -81,7 +84,12 @@ def _network_changes(flags: Mapping[str, str], is_local: Callable[[str], bool]) 
     return changes
 
 
-def _logging_changes(flags: Mapping[str, str]) -> FlagChanges:
+def is_log_file(output: str) -> bool:
+    """Whether a value of --log-outputs is the path of a file."""
+    return output not in {"", "systemd/journal", *STREAM_OUTPUTS}
+
+
+def _logging_changes(flags: Mapping[str, str], kept_logs: Collection[str]) -> FlagChanges:
     """Return the flag changes that make a trial log its start, and keep it out of the member's log files."""
     changes: FlagChanges = {}
     if flags.get("log-level", "").lower() in {"warn", "warning", "error", "dpanic", "panic", "fatal"}:
@@ -93,9 +101,8 @@ def _logging_changes(flags: Mapping[str, str]) -> FlagChanges:
     for flag in ("log-outputs", "log-output"):
         outputs = (flags.get(flag) or "default").split(",")
         if not set(outputs) <= set(STREAM_OUTPUTS):
-            changes[flag] = ",".join(
-                dict.fromkeys(output if output in STREAM_OUTPUTS else "stderr" for output in outputs)
-            )
+            streams = [output if output in STREAM_OUTPUTS else "stderr" for output in outputs]
+            changes[flag] = ",".join(dict.fromkeys([*streams, *(output for output in outputs if output in kept_logs)]))
             changes["enable-log-rotation"] = None
     return changes
 

@@ -4,7 +4,7 @@ import posixpath
 import re
 from collections.abc import Iterator
 
-from nornir_etcd.apply.trial_start.alone import STREAM_OUTPUTS
+from nornir_etcd.apply.trial_start.alone import is_log_file
 from nornir_etcd.deployment.files import unit
 from nornir_etcd.deployment.files.invocation import Invocation
 from nornir_etcd.deployment.runtimes.systemd import RELEASES_FOLDER
@@ -72,7 +72,7 @@ def service_script(start: NextStart, trial: Invocation, name: str, folder: str) 
         release=image_tag(image_of(start.planned)) if start.planned else "",
         scratch=SCRATCH,
         run_unit=run_unit,
-        start=f"{{\n{run_unit}\n}} | cat",
+        start=run_unit,
     )
 
 
@@ -117,5 +117,5 @@ def _probes(start: NextStart) -> Iterator[str]:
     if start.last.pid and (config := start.flags.get("config-file")):
         yield shell_call("readable", config)
     for output in start.flags.get("log-outputs", "").split(","):
-        if output not in {"", "systemd/journal", *STREAM_OUTPUTS} and not settings(start, "LogsDirectory"):
+        if is_log_file(output) and not settings(start, "LogsDirectory"):
             yield shell_call("creatable", posixpath.join(".", output))

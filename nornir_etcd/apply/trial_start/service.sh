@@ -10,8 +10,9 @@
 # run_probe SETTINGS: stores the output in `output`, and the exit status in `status`.
 run_probe() {
     printf '%s\n' "$1" >"$folder/settings"
-    output=$(eval "$run_unit")
+    (eval "$run_unit")
     status=$?
+    output=$(cat "$folder/log")
 }
 # Settings that this systemd does not know are ignored in a unit's file, but refused by systemd-run.
 drop_unknown_setting() {
@@ -21,12 +22,16 @@ drop_unknown_setting() {
     settings=$(printf '%s\n' "$settings" | sed "/^$unknown=/d")
     preconditions=$(printf '%s\n' "$preconditions" | sed "/^$unknown=/d")
 }
+first_line() { printf '%s\n' "${1%%"$newline"*}"; }
 # blame_settings: reports a failed probe. The unit is only at fault if the same probe starts without its settings.
 blame_settings() {
-    reason=${output%%"$newline"*}
-    case $status:$reason in 203:* | *:'Failed to parse'* | *:'Failed to start transient'*) no_result "${reason:-the unit cannot run /bin/sh}" ;; esac
+    reason=$(first_line "$output")
+    case $status:$reason in *:'Failed to parse'* | *:'Unknown assignment'* | *:*'unrecognized option'*) impossible "$reason" ;; esac
+    with_settings=$status:$reason
     run_probe ''
-    case $output in probed*) ;; *) no_result "systemd-run: ${output%%"$newline"*}" ;; esac
+    case $output in probed*) ;; *) broken "systemd-run: $(first_line "${output:-exit status $status}")" ;; esac
+    # The unit's settings keep it from running a shell, or are not those of a transient unit.
+    case $with_settings in 126:* | 127:* | 203:* | *:'Failed to start transient'*) impossible "${reason:-the unit cannot run /bin/sh}" ;; esac
     journalctl --sync 2>/dev/null
     logged=$(journalctl --quiet --output=cat --unit="$name" 2>/dev/null | grep -m 1 -iE 'failed|condition')
     would_fail "systemd does not start it: ${logged:-${reason:-no reason was logged}}"
@@ -36,7 +41,7 @@ blame_settings() {
 prepare() {
     lacking=$(lacking_units $required | sed -n '1s/^lacks //p')
     [ -z "$lacking" ] || would_fail "it requires $lacking, which is missing or masked"
-    printf '%s\n' "$probe" >"$folder/script" || no_result "$folder is not writable"
+    printf '%s\n' "$probe" >"$folder/script" || broken "$folder is not writable"
     while run_probe "$settings$newline$preconditions"; drop_unknown_setting; do :; done
     case $output in *'probed: '*) would_fail "${output#*probed: }" ;; *probed*) ;; *) blame_settings ;; esac
 

@@ -2,16 +2,18 @@
 # Runs and watches a trial start in its own `folder`. pod.sh or service.sh provides `prepare`, and the command `start`
 # runs etcd. etcd has started when its log matches `ready`. This script needs supervise.sh.
 # Exits with 0 if etcd has started and with 3 if it has exited, with its log on stdout. Exits with 5 if the member would
-# fail in another way, and with 1 if there is no result, with the reason on stderr.
+# fail in another way, with 6 if this host cannot show the start, and with 1 if the trial itself has broken. These
+# three have their reason on stderr.
 : "${folder?}" "${start?}" "${ready?}" "${log?}" "${seconds?}" "${new_ports?}"
 
 would_fail() { printf '%s\n' "$1" >&2; exit 5; }
-no_result() { printf '%s\n' "$1" >&2; exit 1; }
+impossible() { printf '%s\n' "$1" >&2; exit 6; }
+broken() { printf '%s\n' "$1" >&2; exit 1; }
 time_is_over() { would_fail "etcd did not serve clients within $seconds s (etcd_health_timeout)"; }
 
 try_start() {
     clean_up_at_exit
-    why=$(mkdir "$folder" 2>&1) || no_result "$why"
+    why=$(mkdir "$folder" 2>&1) || broken "$why"
     prepare
     start_program "$start" "$seconds"
     # Wait a moment longer, because etcd may still fail on another port.
@@ -21,7 +23,7 @@ try_start() {
     head -n 1000 "$log" | cut -c 1-4000
     for port in $new_ports; do
         [ "$status" != 0 ] || ! grep -qsE ":$(printf %04X "$port") 0+:0000 0A" /proc/net/tcp /proc/net/tcp6 ||
-            no_result "it would also listen on port $port, which is in use on the host"
+            impossible "it would also listen on port $port, which is in use on the host"
     done
     exit "$status"
 }

@@ -9,7 +9,7 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, ClusterState, Finding, MemberState, is_startable
 from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.etcd.http_ports import HTTP_URLS, NoHttp
-from nornir_etcd.etcd.log import exit_reason, find_damage
+from nornir_etcd.etcd.log import START_ERROR, exit_reason, find_damage
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.etcd.versions import live_path, ready_path, version_or_none
 from nornir_etcd.model.fault import Fault
@@ -30,6 +30,8 @@ DISK_REMEDIES = {
     "input/output error": "see in the kernel's log (`dmesg`) why the disk fails, and replace it",
 }
 """The remedy for each disk error (errno(3)) in etcd's log. Once the error is fixed, etcd starts by itself."""
+MAY_BE_DENIED = rf"(?i)^{START_ERROR}|permission denied|operation not permitted"
+"""The pattern of the errors that SELinux can cause. It also denies accesses that etcd does without."""
 
 check = Checks()
 
@@ -54,7 +56,7 @@ def _check_running(check: Check, member: MemberState) -> Finding:
 
     Cause: The manifest or unit is missing, or etcd exits at its start: because of a wrong flag or certificate, a full
     disk or damaged data. The message quotes the reason from etcd's log, if it has one. If the kubelet does not start
-    the Pod, it quotes the kubelet's error.
+    the Pod, it quotes the error of the kubelet or the runtime. If SELinux has denied something, it quotes the denial.
 
     Remedy: Run the command in the finding. Mostly it is `nornir-etcd deploy`, which corrects the files and waits for
     the member. A member with damaged data is replaced with `nornir-etcd members apply`.
@@ -94,7 +96,10 @@ def _why_nothing_starts(member: MemberState, state: ClusterState) -> Fault | Non
     if masked := masked_unit_fault(member):
         return masked
     if member.has_definition:
-        return None if explain_crash(member, state)[0] else unstarted_pod(member)
+        if explain_crash(member, state)[0]:
+            return None
+        denial = member.selinux_fault
+        return denial.within("etcd does not run") if denial else unstarted_pod(member)
     return Fault(
         f"there is no {member.paths.definition}, so nothing starts etcd", missing_definition_remedy(member, state)
     )
@@ -111,6 +116,12 @@ def explain_crash(member: MemberState, state: ClusterState) -> tuple[str, str]:
         )
     if not (reason := exit_reason(lines)):
         return "", ""
+    return _with_remedy(reason, member, state)
+
+
+def _with_remedy(reason: str, member: MemberState, state: ClusterState) -> tuple[str, str]:
+    if re.search(MAY_BE_DENIED, reason) and (denial := member.selinux_fault):
+        return f"{reason}; {denial.problem}", denial.remedy
     for error, remedy in DISK_REMEDIES.items():
         if re.search(error, reason, re.IGNORECASE):
             return reason, f"{remedy}; the data directory is {member.paths.data}"

@@ -1,4 +1,4 @@
-"""Changes flags, annotations and the image in the manifest of a static Pod.
+"""Changes flags, annotations, the image and the SELinux type in the manifest of a static Pod.
 
 Another tool owns the manifest (usually kubeadm), so nothing else in it changes.
 """
@@ -52,6 +52,30 @@ def edited_manifest(
     if image and present and present[1].value != image:
         edits.append(yaml_text.replace_scalar(present[1], image))
     result = yaml_text.apply_edits(text, edits)
+    yaml_text.require_expected(parse_pod(result), expected, "a manifest")
+    return result
+
+
+def with_selinux_type(text: str, selinux_type: str) -> str:
+    """Return etcd's manifest with this SELinux type for its Pod, unless the Pod or its container already has options.
+
+    Raises:
+        ValueError: the text has no such container, or its syntax cannot be edited; the message has one line.
+    """
+    expected = copy.deepcopy(parse_pod(text))
+    spec = expected["spec"]
+    contexts = [part.get("securityContext") or {} for part in (spec, find_container(expected, "etcd"))]
+    if any(not isinstance(context, dict) or "seLinuxOptions" in context for context in contexts):
+        return text
+    options = {"seLinuxOptions": {"type": selinux_type}}
+    spec["securityContext"] = contexts[0] | options
+    document = yaml_text.compose(text)
+    context = yaml_text.mapping_entry(document, "spec", "securityContext")
+    parent = context or yaml_text.mapping_entry(document, "spec")
+    if parent is None:
+        raise ValueError("cannot edit its spec: it comes from a YAML merge key")
+    edit = yaml_text.insert_entries(text, parent, options if context else {"securityContext": options})
+    result = yaml_text.apply_edits(text, [edit])
     yaml_text.require_expected(parse_pod(result), expected, "a manifest")
     return result
 

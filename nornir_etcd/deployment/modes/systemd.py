@@ -22,7 +22,7 @@ from nornir_etcd.deployment.runtimes import Runtime, runtime
 from nornir_etcd.deployment.runtimes.systemd import RELEASES_FOLDER, Systemd
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.settings.addresses import image_tag
-from nornir_etcd.util.shell_scripts import load_scripts, shell_call
+from nornir_etcd.util.shell_scripts import PLACING, load_scripts, shell_call
 
 ETCD_BINARY = "/usr/local/bin/etcd"
 """The path of the etcd binary that new services start. etcdctl and etcdutl are in the same folder."""
@@ -219,7 +219,7 @@ class Service(ChangeableMode):
     @property
     def _shell_functions(self) -> str:
         return load_scripts(
-            "ssh/failing.sh", "deployment/modes/systemd.sh", work="service", unit=self.unit, releases=RELEASES_FOLDER
+            *PLACING, "deployment/modes/systemd.sh", work="service", unit=self.unit, releases=RELEASES_FOLDER
         )
 
 

@@ -1,5 +1,6 @@
 # shellcheck shell=sh
-# Starts and stops etcd as the service `unit`. `releases` is the folder with the binaries of each release.
+# Starts and stops etcd as the service `unit`. `releases` is the folder with the binaries of each release. The
+# functions that change something need labels.sh and rename.sh.
 : "${unit?}" "${releases?}"
 
 # find_release TAG: sets `folder` to the folder with the binaries of an image tag or of its release; empty if none.
@@ -30,7 +31,9 @@ keep_release() {
     attempt "$kept" mkdir -p "$kept.new"
     for name in etcd etcdctl etcdutl; do [ ! -f "$1/$name" ] || copy "$1/$name" "$kept.new/$name"; done
     echo "etcd:$present" >"$kept.new/image"
-    attempt "$kept" mv -T "$kept.new" "$kept"
+    label "$kept" "$kept.new"
+    persist "$kept.new/image" "$kept.new"
+    put "$kept.new" "$kept"
 }
 # stays TAG FOLDER: whether FOLDER already has the release and is not writable, like a package's in a read-only /usr.
 stays() {
@@ -69,10 +72,13 @@ install_release() {
         name=${path##*/}
         ! is_installed "$path" "$2/$name" || continue
         copy "$path" "$2/.$name.new"
-        attempt "$2/$name" mv -fT "$2/.$name.new" "$2/$name"
+        label "$2/$name" "$2/.$name.new"
+        put "$2/.$name.new" "$2/$name"
     done
 }
 
+# persist_links: flushes what starts the service at boot, which systemctl leaves in the page cache.
+persist_links() { persist /etc/systemd/system /etc/systemd/system/*.wants; }
 # start DATA: starts or restarts the service with its current files. First it makes the service's user the owner of
 # everything in DATA, because root may have written there.
 start() {
@@ -81,8 +87,10 @@ start() {
     if [ -n "$user" ] && [ -n "$(find "$1" ! -user "$user" 2>/dev/null | head -n 1)" ]; then
         attempt "$unit" systemctl stop "$unit"
         attempt "$1" chown -hR "$user:" "$1"
+        persist "$1"
     fi
     attempt "$unit" systemctl --quiet enable "$unit"
+    persist_links
     systemctl reset-failed "$unit" 2>/dev/null
     attempt "$unit" systemctl --no-block restart "$unit"
 }
@@ -96,5 +104,6 @@ stop() {
         attempt "$unit" ln -s "$linked" "/etc/systemd/system/$unit"
         attempt "$unit" systemctl daemon-reload
     fi
+    persist_links
     attempt "$unit" systemctl --no-block stop "$unit"
 }

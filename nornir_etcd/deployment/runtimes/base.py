@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from nornir_etcd.deployment.runtimes.identity import STATIC_PODS
+from nornir_etcd.etcd.log import START_ERROR
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 if TYPE_CHECKING:
@@ -15,6 +16,9 @@ if TYPE_CHECKING:
 CONTAINER_NAME = "io.kubernetes.container.name"
 PULL_DEADLINE_SECONDS = 600.0
 """The seconds allowed for pulling an image, which has about 65 MB, over a slow connection."""
+SYNC_IMAGES = "sync"
+"""The command that follows a new image. A runtime records an image before the unpacked files are on the disk. After a
+power cut, it would list an image with empty programs, and never pull it again."""
 TRIAL_PREFIX = "nornir-etcd-trial-"
 """The prefix of the names of a trial start's container or unit, and of its folder in /run."""
 _CONTAINER_ID = r"(?a)[^\W_][\w.-]{0,127}"
@@ -47,6 +51,7 @@ class TrialContainer(NamedTuple):
     user: str  # UID or UID:GID
     scratch: str  # the path of an empty folder in memory
     mounts: Mapping[str, str]  # the host path for each path in the container
+    is_read_only: bool = False  # whether the files of the image are read-only too
 
 
 class Runtime(Protocol):
@@ -134,7 +139,6 @@ class Runtime(Protocol):
 
     def last_lines(self, container: str, lines: int) -> str:
         """Return a command that prints the last lines of a container's log (etcd writes them to stderr)."""
-        return f"{self.client} logs --tail {lines} '{container}' 2>&1"
 
     def containers(self, text: str, name: str) -> Iterable[Container]:
         """Parse the containers called `name` from a listing. `parse_containers` sorts and validates the result."""
@@ -174,3 +178,13 @@ class ContainerRuntime(Runtime, Protocol):
 
     def run_trial(self, trial: TrialContainer) -> str:
         """Return a command that runs the container of a trial start, and has the container's output and exit code."""
+
+    def start_error(self, container: str) -> str:
+        """Return a command that prints why the runtime could not start a container; nothing if it could."""
+
+    def last_lines(self, container: str, lines: int) -> str:
+        """Return a command that prints the last lines of a container's log, or why it never ran and so has no log."""
+        error = f"start_error=$({{ {self.start_error(container)}; }} 2>/dev/null)"
+        show_error = f"printf '{START_ERROR}%s\\n' \"$start_error\""
+        show_log = f"{self.client} logs --tail {lines} '{container}' 2>&1"
+        return f'{{ {error}; if [ -n "$start_error" ]; then {show_error}; else {show_log}; fi; }}'

@@ -13,6 +13,7 @@ from typing import Any
 
 from nornir_etcd.deployment.runtimes.base import (
     CONTAINER_NAME,
+    SYNC_IMAGES,
     TRIAL_PREFIX,
     ContainerRuntime,
     TrialContainer,
@@ -22,6 +23,8 @@ from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.util.shell_scripts import load_scripts
 
 _NAME = r"(?m)^RuntimeName: *(\S+)"
+_START_ERROR = r'/^    "message": /{s/^[^:]*: "//;s/",$//;s/\\"/"/g;h;};/^    "reason": "StartError"/{x;p;}'
+"""The sed script that prints the message in a container's status, if its reason is StartError. Keys are sorted."""
 _STATES = ("CONTAINER_CREATED", "CONTAINER_RUNNING", "CONTAINER_EXITED", "CONTAINER_UNKNOWN")
 """The values of ContainerState in api.proto of k8s.io/cri-api."""
 
@@ -45,14 +48,14 @@ class Containerd(ContainerRuntime):
 
     def pull(self, image: str) -> str:
         """Return a command that pulls an image and then lists the images on the host."""
-        return f"crictl pull {shlex.quote(image)} >&2 && {self.list_images()}"
+        return f"crictl pull {shlex.quote(image)} >&2 && {SYNC_IMAGES} && {self.list_images()}"
 
     def load(self, path: str) -> str:
         """Return a command that imports an image from the archive at `path` on the host, under its archived name.
 
         crictl cannot load images. ctr is part of containerd; the CRI's images are in its namespace k8s.io.
         """
-        return f"ctr --namespace k8s.io images import '{path}' >&2"
+        return f"ctr --namespace k8s.io images import '{path}' >&2 && {SYNC_IMAGES}"
 
     def run(self, image: str, name: str, folders: Sequence[str], *words: str, isolated: bool = False) -> str:
         """Return a command that runs a program of an image in the host's network, and removes its container at the end.
@@ -67,6 +70,7 @@ class Containerd(ContainerRuntime):
         """Return a command that runs the container of a trial start. ctr has --user only since containerd 1.7."""
         options = ["--rm", f"--env-file={trial.environment_file}", f"--cwd={trial.directory}"]
         options += [] if trial.user.partition(":")[0] == "0" else [f"--user={trial.user}"]
+        options += ["--read-only"] if trial.is_read_only else []
         options += [f"--mount=type=tmpfs,src=tmpfs,dst={trial.scratch},options=nosuid:nodev"]
         options += [
             f"--mount=type=bind,src={source},dst={path},options=rbind:ro" for path, source in trial.mounts.items()
@@ -76,6 +80,10 @@ class Containerd(ContainerRuntime):
     def sweep_trials(self) -> str:
         """Return a script that removes the containers of trial starts after a power failure."""
         return load_scripts("deployment/runtimes/sweep_trials.sh", prefix=TRIAL_PREFIX)
+
+    def start_error(self, container: str) -> str:
+        """Return a command that prints why containerd could not start a container; nothing if it could."""
+        return f"crictl inspect '{container}' | {shlex.join(['sed', '-n', _START_ERROR])}"
 
     def kill(self, name: str, signal: str = "SIGKILL") -> str:
         """Return a command that signals the program that `run` has started under this name."""

@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import Any
 
-from nornir_etcd.deployment.runtimes.base import ContainerRuntime, TrialContainer, string_field
+from nornir_etcd.deployment.runtimes.base import SYNC_IMAGES, ContainerRuntime, TrialContainer, string_field
 from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.util.shell_scripts import load_scripts
 
@@ -23,6 +23,8 @@ _ATTEMPT = r"/?k8s_[^_]+_[^_]+_[^_]+_[^_]+_(\d{1,9})(?:_[0-9a-f]+)?"
 """The pattern that finds the restart count in a container's name. cri-dockerd adds the last part if the name was
 already in use (randomizeName in its core/naming.go).
 """
+_UNCONFINED = "--security-opt=label=disable"
+"""Without this option, SELinux keeps a container from the host's folders that it mounts."""
 _NONE = "<none>"
 _STATES = ("created", "running", "paused", "restarting", "removing", "exited", "dead")
 """The values of State.Status in the API of Docker Engine."""
@@ -47,25 +49,30 @@ class Docker(ContainerRuntime):
 
     def pull(self, image: str) -> str:
         """Return a command that pulls an image and then lists the images on the host."""
-        return f"docker pull --quiet {shlex.quote(image)} >&2 && {self.list_images()}"
+        return f"docker pull --quiet {shlex.quote(image)} >&2 && {SYNC_IMAGES} && {self.list_images()}"
 
     def load(self, path: str) -> str:
         """Return a command that imports an image from the archive at `path` on the host, under its archived name."""
-        return f"docker load --quiet --input '{path}' >&2"
+        return f"docker load --quiet --input '{path}' >&2 && {SYNC_IMAGES}"
 
     def run(self, image: str, name: str, folders: Sequence[str], *words: str, isolated: bool = False) -> str:
         """Return a command that runs a program of an image in the host's network and then removes its container."""
         mounts = [f"--volume={folder}:{folder}" for folder in folders]
         options = ["--rm", f"--network={'none' if isolated else 'host'}", f"--name={name}", f"--entrypoint={words[0]}"]
+        options += [_UNCONFINED]
         return shlex.join(["docker", "run", *options, *mounts, image, *words[1:]])
 
     def run_trial(self, trial: TrialContainer) -> str:
         """Return a command that runs the container of a trial start. Unlike --volume, --mount creates no folder."""
         options = ["--rm", "--pull=never", "--network=none", f"--name={trial.name}", f"--entrypoint={trial.words[0]}"]
         options += [f"--env-file={trial.environment_file}", f"--workdir={trial.directory}", f"--user={trial.user}"]
-        options += [f"--tmpfs={trial.scratch}:mode=1777", "--security-opt=label=disable"]
+        options += [f"--tmpfs={trial.scratch}:mode=1777", _UNCONFINED, *(["--read-only"] if trial.is_read_only else [])]
         options += [f"--mount=type=bind,src={source},dst={path},readonly" for path, source in trial.mounts.items()]
         return shlex.join(["docker", "run", *options, trial.image, *trial.words[1:]])
+
+    def start_error(self, container: str) -> str:
+        """Return a command that prints why Docker could not start a container; nothing if it could."""
+        return f"docker inspect --format '{{{{.State.Error}}}}' '{container}'"
 
     def kill(self, name: str, signal: str = "SIGKILL") -> str:
         """Return a command that signals the program that `run` has started under this name."""

@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime, timezone
 
-from nornir_etcd.deployment.runtimes.base import Runtime
+from nornir_etcd.deployment.runtimes.base import TRIAL_PREFIX, Runtime
 from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.etcd.versions import parse_version
@@ -36,7 +36,7 @@ class Systemd(Runtime):
 
     name = "systemd"
     client = "systemctl"
-    tools = ("systemctl", "systemd-run", "journalctl", "chown", "find", "gzip", "tar", "useradd")
+    tools = ("systemctl", "systemd-run", "journalctl", "chown", "find", "gzip", "tar", "useradd", "unshare", "ip")
     ask_name = "systemctl --version"
     version_command = ask_name
     functions = "deployment/runtimes/systemd.sh"
@@ -66,19 +66,19 @@ class Systemd(Runtime):
         return self.pods.load(path)
 
     def run(self, image: str, name: str, folders: Sequence[str], *words: str, isolated: bool = False) -> str:
-        """Return a command that runs a binary of the image's release as a transient unit, in the last of `folders`."""
+        """Return a command that runs a binary of the image's release as a transient scope, in the last of `folders`."""
         tag = image.rpartition(":")[2]
         values = {"releases": RELEASES_FOLDER, "tag": tag, "release": parse_version(tag), "unit": self.unit}
         find = load_scripts(*IDENTITY, "deployment/runtimes/program.sh", **values)
-        network = ["--property=PrivateNetwork=yes"] if isolated else []
-        options = ["--quiet", "--pipe", "--wait", "--collect", f"--unit={name}", *network]
-        options += [f"--working-directory={folders[-1]}"]
+        network = "yes" if isolated else ""
+        scope = load_scripts("deployment/runtimes/scope.sh", name=name, directory=folders[-1], isolated=network)
         program = f"program=$({shlex.join(['sh', '-c', find, words[0]])})"
-        return f'{program} && {shlex.join(["systemd-run", *options])} "$program" {shlex.join(words[1:])}'
+        return f'{program} && {shlex.join(["sh", "-c", scope, "sh"])} "$program" {shlex.join(words[1:])}'
 
     def kill(self, name: str, signal: str = "SIGKILL") -> str:
-        """Return a command that signals the program that `run` has started under this name."""
-        return shlex.join(["systemctl", "kill", f"--signal={signal}", name])
+        """Return a command that signals the scope that `run` has started under this name, or a trial's service."""
+        kind = "service" if name.startswith(TRIAL_PREFIX) else "scope"
+        return shlex.join(["systemctl", "kill", f"--signal={signal}", f"{name}.{kind}"])
 
     def await_container(self, known_ids: Sequence[str], seconds: int, name: str = ETCD) -> str:
         """Return a script that waits for a new invocation of etcd's service or, for another `name`, a new container."""

@@ -25,6 +25,8 @@ from typing import Any
 # The directories that are created in /run at each boot, with their modes.
 RUN_DIRECTORIES = {"sshd": 0o755, "lock": 0o1777, "containerd": 0o711}
 SYSTEMD = "/lib/systemd/systemd"
+CGROUP_ROOT = Path("/sys/fs/cgroup")  # With cgroup v2, this is the only hierarchy.
+CONTROLLERS = ("cpu", "cpuset", "io", "memory", "pids")
 DEVICES = ("full", "null", "random", "tty", "urandom", "zero")
 DEVICE_LINKS = {
     "fd": "/proc/self/fd",
@@ -170,23 +172,36 @@ def _enter_cgroup(root: str, cgroup: str) -> None:
     """
     mounts = [line.split() for line in Path("/proc/self/mountinfo").read_text(encoding="utf-8").splitlines()]
     targets = {Path(fields[4]) for fields in mounts if fields[fields.index("-") + 1] in {"cgroup", "cgroup2"}}
-    hierarchies = sorted(target for target in targets if target.is_relative_to("/sys/fs/cgroup"))
+    hierarchies = sorted(target for target in targets if target.is_relative_to(CGROUP_ROOT))
     for hierarchy in hierarchies:
         directory = hierarchy
         for name in Path(cgroup).parts[1:]:
             parent = directory
             directory = directory / name
             directory.mkdir(exist_ok=True)
+            if hierarchy == CGROUP_ROOT:
+                _delegate_controllers(parent)
             # A new cpuset has no processor, and accepts no process.
             for file in ("cpuset.cpus", "cpuset.mems"):
                 if (parent / "cgroup.clone_children").exists() and (parent / file).exists():
                     (directory / file).write_bytes((parent / file).read_bytes())
         (directory / "cgroup.procs").write_text("0", encoding="ascii")  # PID 0 means the writing process.
-    if Path("/sys/fs/cgroup") not in hierarchies:
+    if CGROUP_ROOT not in hierarchies:
         _mount("-t", "tmpfs", "-o", "mode=0755", "tmpfs", f"{root}/sys/fs/cgroup")
     for hierarchy in hierarchies:
         Path(f"{root}{hierarchy}").mkdir(exist_ok=True)
         _mount("--bind", f"{hierarchy}{cgroup}", f"{root}{hierarchy}")
+
+
+def _delegate_controllers(cgroup: Path) -> None:
+    """Let the children of a cgroup v2 use the controllers that a container needs. A new cgroup passes on none."""
+    available = (cgroup / "cgroup.controllers").read_text(encoding="ascii").split()
+    wanted = " ".join(f"+{name}" for name in CONTROLLERS if name in available)
+    try:
+        (cgroup / "cgroup.subtree_control").write_text(wanted, encoding="ascii")
+    except OSError as error:
+        remedy = "in a container, first move its processes from there to a cgroup below"
+        raise OSError(f"{cgroup} cannot pass on its controllers: {error.strerror}; {remedy}") from None
 
 
 def _become_systemd() -> None:

@@ -36,6 +36,7 @@ TOOLS = (
     "sha256sum",
     "sleep",
     "stat",
+    "sync",
     "tail",
     "timeout",
     "tr",

@@ -19,6 +19,7 @@ from nornir_etcd.model import apiserver
 from nornir_etcd.model.kubespray import host_of
 from nornir_etcd.model.observation import ApiServerState, DataDirectory, FileState, HostObservation, Listener, Process
 from nornir_etcd.model.paths import PURGED_INFIX, REMOVED_INFIX, REPLACED_INFIX, RESTORED_INFIX, Layout
+from nornir_etcd.model.selinux import parse_denials
 from nornir_etcd.observe.scripts import listeners, processes, targets
 from nornir_etcd.observe.scripts.answer import CommandOutput, HostOutput, split, unpack_output, with_packed_output
 from nornir_etcd.observe.scripts.boot import boot_script, parse_boot
@@ -83,6 +84,7 @@ class Survey(NamedTuple):
         runtime = self.runtime
         functions = load_scripts(
             "observe/scripts/packages.sh",
+            "observe/scripts/selinux.sh",
             "observe/scripts/service.sh",
             processes.FUNCTIONS,
             targets.FUNCTIONS,
@@ -174,6 +176,8 @@ class Survey(NamedTuple):
             addresses=output.read("addresses", lambda text: frozenset(re.findall(_ADDRESS, text)), "addresses"),
             apiserver=_apiserver_state(output, files, texts, paths, runtime),
             host_details=parse_host_details(output, paths, runtime, peers, times) if self.host_details else NOT_READ,
+            has_selinux=not output["selinux"].code,
+            denials=parse_denials(output["selinux"].stdout),
             boot=parse_boot(output),
             targets=targets.targets_at(self.address, sockets, output),
             last_start=output.read("start", parse_start) if self.host_details else None,

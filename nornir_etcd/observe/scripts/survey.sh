@@ -2,7 +2,7 @@
 # Reads a host: `survey` prints parts between marker lines with a random token. The runtime's script provides
 # `list_containers` and `list_images`; listeners.sh provides `ports` and `names_of`, packages.sh `packages`,
 # service.sh `service` and `program`, processes.sh `show_members`, and targets.sh `holders` and `show_sockets`.
-# `find_member` prints the member's process, with the functions of identity.sh.
+# selinux.sh provides `denials`. `find_member` prints the member's process, with the functions of identity.sh.
 : "${token?}" "${observed?}" "${texts?}" "${limit?}" "${data?}" "${guard?}" "${wal_head?}" "${fifths?}" "${peers?}"
 : "${address?}" "${unit?}" "${user?}" "${removed?}" "${replaced?}" "${processes?}" "${all_sockets?}"
 : "${is_unlisted?}" "${keys?}" "${follows_links?}"
@@ -164,5 +164,6 @@ survey() {
     part containers list_containers
     # Read this after the runtime: if an etcd has ended by now, its container may already be removed.
     part etcds names_of $on_ports_pids $members
+    part selinux denials
     part images list_images
 }

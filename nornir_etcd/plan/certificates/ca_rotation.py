@@ -21,14 +21,17 @@ continued. Before a step that would lock a client out, the rotation pauses: see 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.clients import ConnectedClients
 from nornir_etcd.model.definition import starts_alike, without_ca_fingerprint
+from nornir_etcd.model.new_definitions import for_selinux
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.rotation import rotation_phase
 from nornir_etcd.model.state import ClusterState, no_quorum_refusal
+from nornir_etcd.model.uneditable import Uneditable
 from nornir_etcd.pki.certificate import CertificateInfo, describe, trust_anchors
 from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.plan.actions import Action
@@ -114,10 +117,20 @@ def drift_refusals(desired: DesiredState, members: Iterable[MemberState]) -> Ite
     """Yield a refusal for each member whose restart with new CAs would also change something else."""
     for member in members:
         expected = desired.definitions[member.name]
-        text = member.definition
-        if text is not None and not starts_alike(without_ca_fingerprint(text), without_ca_fingerprint(expected)):
+        if member.definition is None:
+            continue
+        # A Pod gets its SELinux type with any restart.
+        definitions = [member.definition, *_with_selinux_type(member)]
+        if not any(
+            starts_alike(without_ca_fingerprint(text), without_ca_fingerprint(expected)) for text in definitions
+        ):
             fault = f"{member.paths.definition} differs from the inventory in more than the CA"
             yield Refusal("rotation.drift", member.name, fault, remedy="run `nornir-etcd deploy` first")
+
+
+def _with_selinux_type(member: MemberState) -> Iterator[str]:
+    with suppress(Uneditable):
+        yield for_selinux(member.definition or "", member)
 
 
 def incomplete_phase_refusals(state: ClusterState) -> list[Refusal]:

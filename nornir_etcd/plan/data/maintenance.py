@@ -33,7 +33,7 @@ from nornir_etcd.plan.gate.voters import lost_quorum
 from nornir_etcd.plan.hashes import damaged_databases, hash_disagreement
 from nornir_etcd.plan.members.leaders import leader_steps
 from nornir_etcd.plan.quorum import HEALTHY_FIRST, margin_without
-from nornir_etcd.plan.start.verdict import TrialResult, start_fault
+from nornir_etcd.plan.start.verdict import BrokenTrial, TrialResult, start_fault
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.unlisted import is_joining
 from nornir_etcd.unknown import Maybe, Unknown
@@ -191,6 +191,8 @@ def _stop_obstacle(member: MemberState, state: ClusterState, maintenance: Mainte
     The gate would refuse the whole plan. Checking here lets the other members be defragmented anyway.
     """
     fault = start_fault(member, state, "offline", trial=maintenance.trials.get(member.name))
+    if isinstance(fault, BrokenTrial):
+        fault = Fault(fault.reason, "correct that on the host")
     if isinstance(fault, Fault):
         return fault.within("it is not stopped, since it may not start again")
     return tool_obstacle(member, maintenance.tools.get(member.name), may_get_tool=True)

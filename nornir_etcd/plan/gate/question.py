@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING, Literal, get_args
 
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.own_urls import advertises_expected_url, is_cut_off
@@ -37,7 +37,7 @@ Certainty = Literal["certain", "unclear", "unseen"]
 """The certainty of an objection.
 
 - certain: the danger exists.
-- unclear: the state of the cluster itself is unknown. An operator cannot override this.
+- unclear: the state of the cluster itself is unknown, or a check has broken. An operator cannot override this.
 - unseen: one danger could not be checked. An operator may accept this.
 """
 
@@ -53,8 +53,9 @@ class Objection(Fault):
 
 
 def main_objection(objections: Iterable[Objection | None]) -> Objection | None:
-    """Return the first certain objection, or else the first objection of any kind, or else None."""
-    return min(filter(None, objections), key=lambda objection: objection.certainty != "certain", default=None)
+    """Return the first of the most certain objections; None if there is none."""
+    order = get_args(Certainty)
+    return min(filter(None, objections), key=lambda objection: order.index(objection.certainty), default=None)
 
 
 @dataclass(frozen=True)

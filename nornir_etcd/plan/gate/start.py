@@ -4,7 +4,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.plan.gate.machine import SSH_REMEDY, is_switched_off
 from nornir_etcd.plan.gate.question import Objection, Question, main_objection
 from nornir_etcd.plan.start.next_start import NextStart
-from nornir_etcd.plan.start.verdict import needed_trial, start_fault
+from nornir_etcd.plan.start.verdict import BrokenTrial, needed_trial, start_fault
 from nornir_etcd.unknown import Unknown
 
 
@@ -34,5 +34,8 @@ def _start_objection(question: Question, member: MemberState) -> Objection | Non
     if isinstance(fault, Unknown):
         when = "at boot" if question.disturbance == "machine" else "again"
         remedy = SSH_REMEDY if member.host.error else "check that on the host"
-        return Objection(f"it is not known whether it starts {when}: {fault.reason}", remedy, "unseen")
+        problem = f"it is not known whether it starts {when}: {fault.reason}"
+        if isinstance(fault, BrokenTrial):
+            return Objection(problem, "correct that on the host, and run the same command again", "unclear")
+        return Objection(problem, remedy, "unseen")
     return Objection(f"it would not come back: {fault.reason}", fault.remedy) if fault else None

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.deployment.files.service import release_of
@@ -41,6 +42,15 @@ class TrialResult(NamedTuple):
     release: str = ""
 
 
+@dataclass(frozen=True)
+class BrokenTrial(Unknown):
+    """A trial start that should have worked, and has ended without a result.
+
+    A plain `Unknown` is a trial that is impossible for a known reason. What has broken a trial may also keep the member
+    from starting, so no member is stopped after one.
+    """
+
+
 def start_fault(
     member: MemberState,
     state: ClusterState,
@@ -62,7 +72,7 @@ def start_fault(
         if isinstance(finding, Fault):
             return finding
         doubts += [finding] if finding else []
-    return next(iter(doubts), None)
+    return min(doubts, key=lambda doubt: not isinstance(doubt, BrokenTrial), default=None)
 
 
 def needed_trial(member: MemberState, state: ClusterState, stop: Disturbance, planned: str = "") -> NextStart | None:
@@ -199,6 +209,8 @@ def _trial_fault(start: NextStart, trial: Maybe[TrialResult] | None) -> Maybe[Fa
             return None if start.planned else rules.incompatible_release_fault(start.member, trial.release)
         remedy = "correct that in the inventory or on the host" if start.planned else "correct that on the host"
         return Fault(f"{changes[0].text}, and a trial start failed: {trial.failure}", remedy)
+    if changes and isinstance(trial, BrokenTrial):
+        return BrokenTrial(f"{changes[0].text}, and its trial start broke: {trial.reason}")
     untried = next((difference.text for difference in changes if difference.needs_trial), "")
     if untried and isinstance(trial, Unknown):
         return Unknown(f"{untried}, and no trial start was possible: {trial.reason}")

@@ -4,4 +4,6 @@
 
 [ -e "$out" ] || exit 0
 [ ! -e "$manifest" ] || manifest=$next
-mv -fT "$out" "$manifest" || [ ! -e "$out" ]
+mv -fT "$out" "$manifest" || [ ! -e "$out" ] || exit
+# A power cut must not take the manifest out again.
+sync "${manifest%/*}/" 2>/dev/null || sync
