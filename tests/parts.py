@@ -46,6 +46,7 @@ FOLDERS = {
     "tests/kubernetes": Folder(5, ALONE),
     "tests/versions": Folder(1, ALONE),
     "tests/slowness": Folder(2, ALONE),
+    "tests/guests": Folder(6, ALONE),
 }
 """A part has one folder only: the labs of two folders have the same name, and replace each other in a process."""
 

@@ -39,6 +39,7 @@ def denial_fault(denials: Iterable[AccessDenial], began: float, paths: Layout) -
     of_etcd = [denial for denial in since if "etcd" in denial.text] or by_runtime
     if not of_etcd:
         return None
-    compare = f"restorecon -nRv {paths.data} {paths.etcd} {paths.definition}"
+    programs = ["/usr/local/bin"] if paths.deploy_mode.uses_host_binaries else []
+    compare = " ".join(["restorecon -nRv", paths.data, paths.etcd, paths.definition, *programs])
     remedy = f"on the host, `{compare}` lists wrong labels, and `audit2why -a` says what the policy lacks"
     return Fault(f"SELinux {of_etcd[-1].text}", remedy)

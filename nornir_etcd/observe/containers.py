@@ -114,10 +114,10 @@ def run_log_script(host: Host, config: Config, member: Member, script: str) -> C
         return run_script(host, config, script, deadline=deadline, check=False, purpose="read etcd's log")
 
 
-def read_denials(task: Task, member: Member) -> tuple[AccessDenial, ...]:
-    """Return what SELinux has lately denied to etcd or to a runtime on the task's host."""
+def read_denials(host: Host, config: Config, member: Member) -> tuple[AccessDenial, ...]:
+    """Return what SELinux has lately denied to etcd or to a runtime on a host."""
     script = f"{load_scripts('observe/scripts/selinux.sh')}\ndenials"
-    return parse_denials(run_log_script(task.host, task.nornir.config, member, script).stdout.decode(errors="replace"))
+    return parse_denials(run_log_script(host, config, member, script).stdout.decode(errors="replace"))
 
 
 def observe_registry(

@@ -86,6 +86,7 @@ remove_others() {
     for old in "$1"/..[0-9]*T*Z-*; do
         [ ! -d "$old" ] || [ -L "$old" ] || [ "${old##*/}" = "$2" ] || attempt "$old" rm -rf "$old"
     done
+    persist "$1"
 }
 
 mv --help 2>&1 | grep -q -e -T || fail mv 'has no option -T on this host'

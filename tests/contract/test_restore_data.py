@@ -109,3 +109,12 @@ def test_a_damaged_snapshot_leaves_nothing_behind_and_the_reason_is_shown(tmp_pa
     assert done.returncode == 1
     assert "the snapshot was not restored: Error: " in done.stderr
     assert list((tmp_path / "data").iterdir()) == []
+
+
+@pytest.mark.parametrize(("tool", "shown"), [("echo first; echo 'bus: reset'; exit 1", "bus: reset"), ("exit 9", "9")])
+def test_an_error_that_is_not_of_the_tool_is_shown_too(tmp_path: Path, tool: str, shown: str) -> None:
+    (tmp_path / "a.db").write_bytes(b"x" * 4096)
+    (member,) = make_cluster(1, etcd_version="3.5.1", etcd_data_dir=str(tmp_path / "data")).members
+    script = restore_script(member, RestoreArguments(str(tmp_path / "a.db"), "t", f"{member.name}={member.peer_url}"))
+    done = restore(f"ctr() {{ {tool}; }}\n{script}", tmp_path)
+    assert (done.returncode, done.stderr.strip().endswith(shown)) == (1, True), done.stderr

@@ -31,7 +31,21 @@ HERE = Path(__file__).parent
 BOOT_SECONDS = 600
 KUBELET_FOLDERS = "var/lib/kubelet/pods var/log/containers var/log/pods"
 """A kubelet that is not confined would create these with labels that containerd may not use."""
-NETWORK = "[Match]\nMACAddress={mac}\n[Network]\nAddress={address}/24\nLinkLocalAddressing=no\nIPv6AcceptRA=no\n"
+NETWORK = """\
+[Unit]
+Before=network.target
+Wants=network.target
+[Service]
+Type=oneshot
+ExecStart=ip link set {interface} up
+ExecStart=ip address add {address}/24 dev {interface}
+[Install]
+WantedBy=multi-user.target
+"""
+MASKED = """modprobe@.service systemd-journal-catalog-update.service systemd-network-generator.service
+systemd-networkd.service systemd-networkd.socket systemd-udev-trigger.service systemd-udev-load-credentials.service
+systemd-udevd.service"""
+"""Without these units, a guest boots in half the time."""
 
 
 @dataclass(frozen=True)
@@ -65,7 +79,10 @@ class Guest(Node):
     def create(self, image: Image, hosts_file: str, tools: list[Path]) -> None:
         """Copy Debian's disk, add the lab's files, and switch the guest on."""
         provision.write_common_files(self, hosts_file, tools, "/usr/bin/python3")
-        self.disk.write("/etc/systemd/network/lab.network", NETWORK.format(mac=self._mac, address=self.address))
+        interface = "vec0" if self.hardware.kernel == "uml" else "eth0"
+        self.disk.write(
+            "/etc/systemd/system/address.service", NETWORK.format(interface=interface, address=self.address)
+        )
         # In /usr/bin, Debian's policy would confine the kubelet so much that it does not start. Red Hat's does not.
         shutil.copy(kubernetes_programs().folder / "kubelet", self.disk.machine_path("/usr/local/bin/kubelet"))
         added = self.disk.directory / "upper"
@@ -73,10 +90,13 @@ class Guest(Node):
         (self.disk.directory / "linux").symlink_to(image.uml)
         run_program("cp", "--sparse=always", str(image.disk), str(self._drive))
         labelled = f"/etc /root /usr/local/bin {provision.LIBRARY} /var/lib/kubelet /var/log"
+        # A guest needs only one of systemd's generators, and the others make each reload slow.
         self.edit_disk(f"""
             cp -rT {added} .
             mkdir -p {KUBELET_FOLDERS}
-            systemctl --quiet --root=. enable gateway kubelet
+            find usr/lib/systemd/system-generators -type f ! -name systemd-fstab-generator -delete
+            systemctl --quiet --root=. enable address gateway kubelet
+            systemctl --quiet --root=. mask {" ".join(MASKED.split())}
             chroot . setfiles -m {FILE_CONTEXTS} {labelled}""")
         self.save()
         self.boot()

@@ -14,7 +14,7 @@ qemu() {
     for file in vmlinuz initrd.img; do debugfs -R "dump /$(debugfs -R "stat /$file" "$folder/disk" |
         sed -n 's/^Fast link dest: "\(.*\)"/\1/p') $folder/$file" "$folder/disk"; done
     exec qemu-system-x86_64 -accel tcg -cpu Nehalem -m "$memory" -nodefaults -display none -no-reboot -serial stdio \
-        -kernel "$folder/vmlinuz" -initrd "$folder/initrd.img" -append "root=/dev/vda console=ttyS0 mitigations=off $words" \
+        -kernel "$folder/vmlinuz" -initrd "$folder/initrd.img" -append "root=/dev/vda console=ttyS0 mitigations=off net.ifnames=0 $words" \
         -drive "file=$folder/disk,format=raw,if=virtio,cache=unsafe" -device virtio-rng-pci \
         -netdev "tap,id=n,ifname=$tap,script=no,downscript=no" -device "virtio-net-pci,netdev=n,mac=$mac,romfile="
 }

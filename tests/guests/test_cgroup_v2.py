@@ -39,7 +39,7 @@ def typed() -> Iterator[Callable[[str], str]]:
     packages = f"{listed[1].replace(chr(92), '')} docker.io docker-cli git make"
     kubernetes = kubernetes_programs().folder
     folders = [ROOT, Path(sys.prefix), Path(sys.base_prefix), debian.ready_build().storage.parent, kubernetes]
-    copied = " ".join(str(folder) for folder in folders if folder != Path("/usr"))
+    copied = " ".join(str(folder) for folder in folders if folder != Path("/usr") and ROOT not in folder.parents)
     with guests_for_tests(1, memory="9G", packages=packages) as lab:
         (machine,) = lab.nodes
         machine.kill()

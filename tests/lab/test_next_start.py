@@ -11,7 +11,7 @@ from nornir_etcd.lab.clusters.hand_made import CLIENT, PKI
 from nornir_etcd.lab.reset import wipe_hosts
 from tests.contract.releases import older_minor, programs
 from tests.lab import in_place
-from tests.lab.trials import ask, leftovers, without_trials
+from tests.lab.trials import BROKEN, ask, leftovers, without_trials
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -151,6 +151,15 @@ def test_without_a_trial_only_what_differs_is_not_known(workspace: Workspace) ->
         assert ask(workspace, NODE, "--no-ssh").code == 0
         run = workspace.deploy("--hosts", NODE, *QUOTA)
     assert any("no trial start was possible" in note for note in run.cluster["notes"]), run.out
+
+
+def test_no_member_is_stopped_after_a_trial_that_broke(workspace: Workspace) -> None:
+    process = workspace.lab.run(NODE, "pgrep -x etcd").stdout
+    with without_trials(workspace.lab, BROKEN):
+        assert "Connection reset by peer" in workspace.deploy("--hosts", NODE, *QUOTA, code=3).out
+        workspace.lab.run(NODE, f"touch {UNIT}")
+        assert ask(workspace, NODE, "--accept-unknown").code == 4
+    assert workspace.lab.run(NODE, "pgrep -x etcd").stdout == process
 
 
 def test_a_command_that_may_do_anything_is_not_run(workspace: Workspace) -> None:

@@ -13,13 +13,14 @@ from nornir_etcd.testing import lab_for_tests
 from tests.contract.releases import older_minor
 from tests.faults.faults import wait_for
 from tests.lab import in_place, ways_to_start
-from tests.lab.trials import ask, leftovers, without_trials
+from tests.lab.trials import BROKEN, ask, leftovers, without_trials
+from tests.lab.workspace import Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from nornir_etcd.lab import Lab
-    from tests.lab.workspace import Workspace
 
 pytestmark = pytest.mark.lab
 
@@ -99,9 +100,30 @@ def test_static_pods(tmp_path: Path, docker: int) -> None:
         answers(workspace, f"mv {pki}.old {pki}; chmod 600 /etc/kubernetes/manifests/etcd.yaml", 0)
         run = workspace.deploy("--hosts", NODE, "--set", 'etcd_extra_args={"no-such-flag": "1"}', code=3)
         assert "no-such-flag" in run.steps("replace-manifest")[0]["error"]
+        with without_trials(lab, BROKEN):
+            assert "context canceled" in workspace.deploy("--hosts", NODE, "--set", "etcd_snapshot_count=7", code=3).out
+        for log in ("/nowhere/etcd.log", "/var/lib/etcd/nowhere/etcd.log"):
+            run = workspace.deploy("--hosts", NODE, "--set", f'etcd_extra_args={{"log-outputs": "{log}"}}', code=3)
+            assert run.steps("replace-manifest")[0]["error"] == Mentions("a trial start failed", log)
         image = lab.run(NODE, "sed -n 's/^ *image: //p' /etc/kubernetes/manifests/etcd.yaml").stdout.strip()
         older = image.replace(DEFAULT_VERSION, older_minor())
         pull, tag = ("docker pull", "docker tag") if docker else ("crictl pull", "ctr -n k8s.io images tag --force")
         answers(workspace, f"{pull} {older} && {tag} {older} {image}", 1, "it would start as etcd 3.4.")
         assert lab.run(NODE, "pgrep -x etcd").stdout == process
         assert not leftovers(lab, NODE)
+
+
+def test_the_log_of_a_pod_with_a_read_only_image(fresh_lab: Lab, tmp_path: Path) -> None:
+    workspace = Workspace(fresh_lab, tmp_path)
+    workspace.inventory()
+    workspace.deployed()
+    containers = workspace.containers()
+
+    def log_to(path: str, code: int) -> str:
+        setting = f'etcd_extra_args={{"log-outputs": "stderr,{path}"}}'
+        return workspace.deploy("--hosts", NODE, "--set", setting, code=code).out
+
+    assert log_to("/etcd.log", 3) == Mentions("a trial start failed", "read-only file system")
+    assert log_to("/etc/kubernetes/pki/etcd/etcd.log", 3) == Mentions("a trial start failed", "read-only volume")
+    assert workspace.containers() == containers
+    assert "trial start" not in log_to("/var/lib/etcd/etcd.log", 0)

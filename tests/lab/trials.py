@@ -6,16 +6,25 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Mapping
 
     from nornir_etcd.lab import Lab
     from tests.lab.workspace import Run, Workspace
 
-MKDIR = "/usr/local/bin/mkdir"
-FULL = """#!/bin/sh
-case $* in /run/nornir-etcd-trial-*) echo 'mkdir: No space left on device' >&2; exit 1 ;; esac
-exec /bin/mkdir "$@"
+FAILING = """#!/bin/sh
+case $* in *nornir-etcd-trial-*) echo '{error}' >&2; exit 1 ;; esac
+exec /usr/bin/{tool} "$@"
 """
+TOO_OLD = {
+    "ctr": "Incorrect Usage: flag provided but not defined: -user",
+    "docker": "unknown flag: --pull",
+    "systemd-run": "Unknown assignment: StandardInput=file",
+}
+BROKEN = {
+    "ctr": "ctr: failed to create shim task: context canceled",
+    "docker": "docker: Error response from daemon: context canceled",
+    "systemd-run": "Failed to start transient service unit: Connection reset by peer",
+}
 LEFT = """{
     ls /run; cat /proc/mounts; systemctl list-units --all; ctr -n k8s.io containers list
     [ ! -S /run/docker.sock ] || docker ps -a
@@ -33,12 +42,16 @@ def leftovers(lab: Lab, node: str) -> str:
 
 
 @contextmanager
-def without_trials(lab: Lab) -> Iterator[None]:
-    """Make trials impossible on all hosts. A bad definition then reaches the member, and has to be rolled back."""
+def without_trials(lab: Lab, errors: Mapping[str, str] = TOO_OLD) -> Iterator[None]:
+    """Make trials impossible on all hosts. A bad definition then reaches the member, and has to be rolled back.
+
+    With the errors of BROKEN, trials break instead.
+    """
     for node in lab.nodes:
-        node.write(MKDIR, FULL, 0o755)
+        for tool in errors.keys() - ({"docker"} if node.runtime == "containerd" else set()):
+            node.write(f"/usr/local/bin/{tool}", FAILING.format(tool=tool, error=errors[tool]), 0o755)
     try:
         yield
     finally:
         for node in lab.nodes:
-            lab.run(node.name, f"rm -f {MKDIR}", check=False)
+            lab.run(node.name, f"cd /usr/local/bin && rm -f {' '.join(errors)}", check=False)

@@ -96,7 +96,7 @@ def _with_denial(task: Task, start: NextStart, trial: Maybe[TrialResult]) -> May
     has_passed = isinstance(trial, TrialResult) and not trial.failure
     if has_passed or not member.host.has_selinux:
         return trial
-    denial = denial_fault(read_denials(task, member), member.host.clock, member.paths)
+    denial = denial_fault(read_denials(task.host, task.nornir.config, member), member.host.clock, member.paths)
     if denial is None:
         return trial
     if isinstance(trial, TrialResult):

@@ -13,7 +13,7 @@ from nornir_etcd.observe.scripts.start import REQUIRED_UNITS
 from nornir_etcd.plan.start.next_start import NextStart
 from nornir_etcd.plan.start.service import MEMORY_LIMITS, PRECONDITIONS, REQUIREMENTS, SANDBOX_SETTINGS, settings
 from nornir_etcd.settings.addresses import image_tag
-from nornir_etcd.util.shell_scripts import load_scripts, shell_call
+from nornir_etcd.util.shell_scripts import PLACING, load_scripts, shell_call
 
 SCRATCH = "/dev/shm"  # noqa: S108 - the unit gets a file system of its own there
 """The mount point of the trial's private tmpfs. This folder exists on every host, so it need not be created."""
@@ -54,7 +54,7 @@ def service_script(start: NextStart, trial: Invocation, name: str, folder: str) 
         exports="\n".join(shell_call("export", variable) for variable in variables),
     )
     return load_scripts(
-        "ssh/failing.sh",
+        *PLACING,
         "deployment/modes/systemd.sh",
         REQUIRED_UNITS,
         "apply/trial_start/service.sh",
@@ -70,6 +70,7 @@ def service_script(start: NextStart, trial: Invocation, name: str, folder: str) 
         launcher="\n".join([launcher, shell_call("launch_alone", *trial.words[1:])]),
         required=" ".join(word for setting in settings(start, REQUIREMENTS) for word in setting.words),
         release=image_tag(image_of(start.planned)) if start.planned else "",
+        binary="" if isinstance(start.parsed_invocation, ValueError) else start.binary,  # A wrapper runs it itself.
         scratch=SCRATCH,
         run_unit=run_unit,
         start=run_unit,

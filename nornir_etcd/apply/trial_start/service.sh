@@ -1,11 +1,11 @@
 # shellcheck shell=sh
 # Provides `prepare` to trial.sh for a service. systemd runs the transient unit `name` twice. The first run has the
 # unit's `settings` and `preconditions`, one per line, and only runs `probe` (probe.sh). The second run has the
-# `settings` and the `isolation`, and runs `launcher` (launcher.sh). Both scripts arrive on stdin, so that no variable
+# `settings` and the `isolation`, and runs `launcher` (launcher.sh). Both scripts are read from stdin, so that no variable
 # is among the arguments. If a step will install `release`, the trial uses that release's binary. This script needs
-# deployment/modes/systemd.sh.
+# labels.sh and deployment/modes/systemd.sh.
 : "${folder?}" "${name?}" "${settings?}" "${preconditions?}" "${isolation?}" "${probe?}" "${launcher?}" "${required?}"
-: "${release?}" "${scratch?}" "${run_unit?}" "${newline?}"
+: "${release?}" "${scratch?}" "${run_unit?}" "${newline?}" "${binary?}"
 
 # run_probe SETTINGS: stores the output in `output`, and the exit status in `status`.
 run_probe() {
@@ -37,6 +37,13 @@ blame_settings() {
     would_fail "systemd does not start it: ${logged:-${reason:-no reason was logged}}"
 }
 
+# try_program: SELinux may forbid systemd to run the unit's `binary`, although the trial's shell may run it.
+try_program() {
+    has_selinux && head -c 4 "$binary" 2>/dev/null | grep -q ELF || return 0
+    timeout 60 systemd-run --quiet --wait --collect --unit="$name" "$binary" --version </dev/null >/dev/null 2>&1
+    [ $? != 203 ] || would_fail "systemd may not run $binary"  # EXIT_EXEC in systemd.exec(5)
+}
+
 # shellcheck disable=SC2030,SC2031,SC2086 # `find_release` has a `folder` of its own; a list of units
 prepare() {
     lacking=$(lacking_units $required | sed -n '1s/^lacks //p')
@@ -44,6 +51,7 @@ prepare() {
     printf '%s\n' "$probe" >"$folder/script" || broken "$folder is not writable"
     while run_probe "$settings$newline$preconditions"; drop_unknown_setting; do :; done
     case $output in *'probed: '*) would_fail "${output#*probed: }" ;; *probed*) ;; *) blame_settings ;; esac
+    try_program
 
     installed=$([ -z "$release" ] || { find_release "$release"; echo "$folder"; })
     if [ -n "$installed" ]; then # etcd's user may not be able to enter that folder

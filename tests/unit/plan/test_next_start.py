@@ -17,7 +17,7 @@ from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.gate.start import starts_to_try
 from nornir_etcd.plan.gate.steps import ask_gate, gate_plan, wave_questions
 from nornir_etcd.plan.safe_to_stop import evaluate_stop
-from nornir_etcd.plan.start.verdict import TrialResult, start_fault
+from nornir_etcd.plan.start.verdict import BrokenTrial, TrialResult, start_fault
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.unknown import Unknown
 from tests.mentions import Mentions
@@ -27,6 +27,7 @@ from tests.unit.plan.starts import HOST, PROGRAM, Started
 
 MODES = ["systemd", "manifest"]
 IMPOSSIBLE = Unknown("no namespaces")
+BROKEN = BrokenTrial("Connection reset by peer")
 PASSED = TrialResult(release="3.5.30")
 QUOTA = "--quota-backend-bytes="
 
@@ -80,6 +81,7 @@ def test_if_something_differs_the_trial_decides(mode: str) -> None:
     )
     assert [may_stop(started, trial)[0] for trial in trials] == [True, False, False, False, None, None]
     assert may_stop(started, IMPOSSIBLE, accept_unknown=True)[0]
+    assert may_stop(started, BROKEN, accept_unknown=True)[0] is None
 
 
 @pytest.mark.parametrize("row", ["NeedDaemonReload yes", "user 98", "variable ETCD_LOG_LEVEL=info"])
@@ -164,6 +166,7 @@ def test_a_step_is_judged_by_the_definition_that_it_writes() -> None:
     (question,) = wave_questions(wave, started.state, {HOST: started.definition}, accept_downtime=False)
     assert ask_gate([replace(question, trials={HOST: PASSED})]) == (None, [])
     assert ask_gate([replace(question, trials={HOST: TrialResult("bad value")})])[0].code == "member.no_return"
+    assert BROKEN.reason in ask_gate([replace(question, trials={HOST: BROKEN})])[0].problem
     refusal, (note,) = ask_gate([replace(question, trials={HOST: IMPOSSIBLE})])
     assert (refusal, IMPOSSIBLE.reason in note) == (None, True)
 

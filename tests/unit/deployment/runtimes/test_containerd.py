@@ -321,10 +321,10 @@ def test_a_list_in_one_line_does_not_prove_that_nothing_runs(tmp_path: Path) -> 
 
 
 def test_an_image_is_quoted_and_the_log_is_read_from_stderr() -> None:
-    assert CONTAINERD.pull("reg/etcd:1") == "crictl pull reg/etcd:1 >&2 && crictl images -o json"
+    assert CONTAINERD.pull("reg/etcd:1") == "crictl pull reg/etcd:1 >&2 && sync && crictl images -o json"
     assert CONTAINERD.pull("a';id").startswith("crictl pull 'a'\"'\"';id' >&2")
-    assert CONTAINERD.load("/var/x.part") == "ctr --namespace k8s.io images import '/var/x.part' >&2"
-    assert CONTAINERD.last_lines("abc", 20) == "crictl logs --tail 20 'abc' 2>&1"
+    assert CONTAINERD.load("/var/x.part") == "ctr --namespace k8s.io images import '/var/x.part' >&2 && sync"
+    assert "crictl logs --tail 20 'abc' 2>&1" in CONTAINERD.last_lines("abc", 20)
 
 
 def test_containers_of_etcd_and_of_an_api_server_are_listed_at_once_and_distinguished() -> None:

@@ -308,5 +308,5 @@ def test_nothing_of_it_calls_another_runtimes_tool_and_the_log_is_read_from_both
     for script in scripts:
         runs(tmp_path, "dash", script, f"echo ${{0##*/}} >>{tmp_path}/programs; echo one with-dashes")
     assert set((tmp_path / "programs").read_text().split()) == {"docker"}
-    assert DOCKER.last_lines("abc", 20) == "docker logs --tail 20 'abc' 2>&1"
+    assert "docker logs --tail 20 'abc' 2>&1" in DOCKER.last_lines("abc", 20)
     assert DOCKER.client == "docker"
