@@ -6,6 +6,7 @@ Unlike other lab hosts, it is only reached by SSH, and its files are not visible
 
 from __future__ import annotations
 
+import os
 import shlex
 import shutil
 import socket
@@ -127,7 +128,10 @@ class Guest(Node):
         hardware = self.hardware
         words = "rw quiet " + ("security=selinux enforcing=1" if hardware.selinux else "selinux=0")
         power = [str(HERE / "power.sh"), hardware.kernel, str(self.disk.directory), hardware.memory, tap, self._mac]
-        argv = ["setsid", "--fork", "unshare", "--pid", "--fork", *power, words]
+        # A guest's kernel and its processes take turns at every system call, which is much quicker on one core.
+        cores = sorted(os.sched_getaffinity(0))
+        core = str(cores[(self.index + self.number) % len(cores)])
+        argv = ["setsid", "--fork", "taskset", "--cpu-list", core, "unshare", "--pid", "--fork", *power, words]
         with self._state_file("log").open("ab") as log:
             streams = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log}
             subprocess.run(argv, env=self._environment, check=True, **streams)  # noqa: S603 - the lab's own
