@@ -1,4 +1,4 @@
-# Start with `make demo` or `make test`. Both install what they need. You only need make and Python 3.10 or later.
+# Start with `make demo` or `make test`. Both install what they need. You only need make and Python 3.15 or later.
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 PYTHON ?= python3
@@ -8,7 +8,7 @@ STAMP := $(VENV)/.installed
 # Without compiled modules, each start of Python compiles this project again, and the tests start it very often.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help setup packages demo demo-down unit test faults bench docs check format lock pythons ranges clean
+.PHONY: help setup packages demo demo-down unit test faults bench docs check format lock ranges clean
 
 help:
 	@echo 'make demo        create three test hosts on this machine and deploy a three-member etcd cluster (as root)'
@@ -21,7 +21,6 @@ help:
 	@echo 'make docs        build the manual into site/; open site/index.html, which needs no network'
 	@echo 'make check       check format, lint, types and layers, and build the manual'
 	@echo 'make lock        update requirements.lock, which pins all packages'
-	@echo 'make pythons     run quick tests on the other Python versions that pyproject.toml names'
 	@echo 'make ranges      test the lowest and the newest versions that pyproject.toml allows'
 	@echo 'make clean       delete everything that these commands created in this directory'
 
@@ -87,11 +86,8 @@ format: setup
 
 # The file contains no index URL, so every machine installs from its own package index.
 lock:
-	.ci/uv pip compile --universal --python-version 3.10 --upgrade --generate-hashes --no-header --no-annotate --no-emit-index-url --quiet \
+	.ci/uv pip compile --universal --python-version 3.15 --upgrade --generate-hashes --no-header --no-annotate --no-emit-index-url --quiet \
 		pyproject.toml --group dev --output-file requirements.lock
-
-pythons: setup
-	@.ci/pythons
 
 ranges: setup
 	@.ci/ranges

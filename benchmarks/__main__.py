@@ -15,7 +15,7 @@ import shlex
 import shutil
 import subprocess
 from dataclasses import asdict
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from importlib.metadata import distributions
 from pathlib import Path
 from typing import Any
@@ -122,7 +122,7 @@ def _setting(*rivals: str) -> str:
     commit = subprocess.getoutput(f"{git} 2>/dev/null || {version}").removeprefix(f"{OURS} ")  # noqa: S605 - quoted above
     packages = distributions(path=[str(path) for path in BIN.parent.glob("lib/*/site-packages")])
     versions = sorted(f"{package.name} {package.version}" for package in packages if package.name in rivals)
-    machine = f"{datetime.now(tz=timezone.utc):%Y-%m-%d}, {os.cpu_count()} cores, Python {platform.python_version()}"
+    machine = f"{datetime.now(tz=UTC):%Y-%m-%d}, {os.cpu_count()} cores, Python {platform.python_version()}"
     return ", ".join([machine, f"{OURS} {commit}", *versions])
 
 

@@ -12,7 +12,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pyrage
@@ -35,7 +35,7 @@ def main(size: int, place: str, endpoint: str | None = None) -> None:
         store: FolderStore | S3Store = S3Store(place, endpoint)
     else:
         store = FolderStore(Path(place))
-    now = datetime.now(tz=timezone.utc)
+    now = datetime.now(tz=UTC)
     numbers = dict.fromkeys(("revision", "last_revision", "compact_revision", "keys", "hash_kv", "quota"), 1)
     facts = {"cluster": "example", "cluster_id": "1", "member": "m1", "etcd_version": "3.5.16", "image": ""}
     manifest = BackupManifest.model_validate({**numbers, **facts, "created_at": now, "members": ()})

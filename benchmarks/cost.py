@@ -11,7 +11,7 @@ import threading
 import time
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 from benchmarks.figures import Cost
 from nornir_etcd.lab import LabError
@@ -29,8 +29,6 @@ SECONDS = 1200
 PATIENCE = 60
 """Seconds that every program waits for a login or an answer: all hosts share this machine's cores."""
 ATTEMPTS = 3
-
-_Result = TypeVar("_Result")
 
 
 class RunFailed(RuntimeError):
@@ -98,12 +96,12 @@ def _watch_memory(pid: int) -> int:
     return peak
 
 
-def retried(who: str, attempt: Callable[[], _Result], failures: list[str]) -> _Result:
+def retried[Result](who: str, attempt: Callable[[], Result], failures: list[str]) -> Result:
     """Call `attempt` with retries, because an overloaded lab can fail a run. Add `who` to `failures` for each retry."""
     for _ in range(ATTEMPTS - 1):
         try:
             return attempt()
-        except (RunFailed, LabError, subprocess.TimeoutExpired) as error:  # noqa: PERF203 - a retry
+        except (RunFailed, LabError, subprocess.TimeoutExpired) as error:
             failures.append(who)
             print(f"{who}: discarded at load {os.getloadavg()[0]:.0f}: {error}", flush=True)
     return attempt()

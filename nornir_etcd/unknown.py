@@ -2,11 +2,8 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TypeVar, Union
 
 from nornir_etcd.exceptions import NornirEtcdError
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -16,14 +13,14 @@ class Unknown:
     reason: str
 
 
-Maybe = Union[T, Unknown]  # noqa: UP007 - a generic alias with a TypeVar needs Union on Python 3.10
+type Maybe[T] = T | Unknown
 
 NOT_READ = Unknown("not read")
 NOT_ASKED = "not asked"
 """The start of `MemberReport.ssh` if a host was deliberately not read. Stored reports have it, so it cannot change."""
 
 
-def read_or_unknown(read: Callable[[], Maybe[T]]) -> Maybe[T]:
+def read_or_unknown[T](read: Callable[[], Maybe[T]]) -> Maybe[T]:
     """Call `read` and return its result, or an `Unknown` with the message if it raises a NornirEtcdError."""
     try:
         return read()

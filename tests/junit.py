@@ -70,5 +70,5 @@ def _value(text: str) -> object:
     """Return a number or a list as the test has recorded it. JUnit keeps only their text."""
     try:
         return ast.literal_eval(text)
-    except (ValueError, SyntaxError):
+    except ValueError, SyntaxError:
         return text

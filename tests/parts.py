@@ -13,7 +13,7 @@ import signal
 import subprocess
 import sys
 from collections import Counter
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import NamedTuple
 
@@ -114,7 +114,7 @@ def run(part: Part, *, only_failed: bool) -> None:
     code = subprocess.run(command, env=environment, check=False).returncode  # noqa: S603 - pytest
     if code not in (0, 1):
         sys.exit(f"part {part.number} did not finish: pytest exited with {code}; the same command starts it again")
-    time = datetime.now(timezone.utc).strftime("%Y%m%dT%H%M%S.%f")
+    time = datetime.now(UTC).strftime("%Y%m%dT%H%M%S.%f")
     unfinished.rename(part.directory / (f"{time}-{AGAIN}.xml" if only_failed else f"{time}.xml"))
 
 

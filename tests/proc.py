@@ -8,12 +8,11 @@ from __future__ import annotations
 
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-Value = TypeVar("Value")
 PROC = Path("/proc")
 
 
@@ -22,7 +21,7 @@ def folders(parent: Path = PROC) -> list[Path]:
     return [path for path in parent.iterdir() if path.name.isdigit()]
 
 
-def read_each(read: Callable[[Path], Value], paths: Iterable[Path]) -> list[Value]:
+def read_each[Value](read: Callable[[Path], Value], paths: Iterable[Path]) -> list[Value]:
     """Read each path, and leave out those whose process has ended or belongs to another user."""
     values = []
     for path in paths:

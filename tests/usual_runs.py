@@ -37,5 +37,5 @@ def with_fixed_values(output: str) -> str:
     for _, group in groupby(rows, lambda cells: len(cells) > 1):
         table = list(group)
         widths = [max(map(len, column)) for column in zip_longest(*table, fillvalue="")]
-        lines += ["  ".join(map(str.ljust, cells, widths)).rstrip() for cells in table]
+        lines += ["  ".join(map(str.ljust, cells, widths, strict=False)).rstrip() for cells in table]
     return "\n".join(lines) + "\n"

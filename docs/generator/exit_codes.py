@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any, Final
 
 from docs.generator.commands import all_commands
@@ -98,7 +98,7 @@ CASES: Final[dict[str, dict[str, Any]]] = {
 
 
 def _report(cluster: dict[str, Any]) -> Report:
-    time = datetime(2026, 1, 1, tzinfo=timezone.utc)
+    time = datetime(2026, 1, 1, tzinfo=UTC)
     run = {"tool": "a", "runbook": "a", "dry_run": False, "started_at": time, "finished_at": time}
     return Report.model_validate(run | {"clusters": [{"name": "a", "outcome": "checked", "members": []} | cluster]})
 

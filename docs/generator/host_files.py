@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Final
 
 from docs.generator.markdown import blocks, code, codes, table
@@ -242,7 +242,7 @@ def _other() -> list[tuple[str, str, str]]:
 
 def _controller() -> dict[str, str]:
     certs = "certs/CLUSTER"
-    backup = Backup("CLUSTER", datetime(2026, 1, 1, tzinfo=timezone.utc))
+    backup = Backup("CLUSTER", datetime(2026, 1, 1, tzinfo=UTC))
     store = default_settings().etcd_backup_store
     files = {
         backup.archive(encrypted=False): "A backup. If its database is encrypted, its name ends in `.age`.",

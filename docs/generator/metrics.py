@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final
 
@@ -64,7 +64,7 @@ NOTES: Final = {
     "Content of the database": USAGE,
     "Diagnosis": "`diagnose` writes these. The figures of members cover the time in which it has watched them.",
 }
-_TIME: Final = datetime(2026, 1, 1, tzinfo=timezone.utc)
+_TIME: Final = datetime(2026, 1, 1, tzinfo=UTC)
 
 
 def _cluster() -> dict[str, Any]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import posixpath
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING, NamedTuple
 
 from cryptography.hazmat.primitives.serialization import Encoding
@@ -121,7 +121,7 @@ def _with_own_client(
     Raises:
         PkiError: the CA cannot sign.
     """
-    now = datetime.now(tz=timezone.utc)
+    now = datetime.now(tz=UTC)
     cas = [ca, *(other for other in cas_in([credentials.ca]) if other != ca)]  # The first CA of a file signs.
     bundle = credentials.ca if cas == cas_in([credentials.ca]) else _pem(cas)
     request = client_request("nornir-etcd")

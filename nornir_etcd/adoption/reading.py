@@ -5,7 +5,7 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -182,7 +182,7 @@ def _client_certificate(host: HostFacts) -> tuple[str, str] | None:
     """Return the paths of a client certificate that etcd accepts and of its key; None if the host has none."""
     trusted = host.flags["trusted-ca-file"]
     files = apiserver_files(host)
-    now = datetime.now(tz=timezone.utc)
+    now = datetime.now(tz=UTC)
     like = (host.flags["cert-file"], host.flags.get("key-file", ""))
     key_paths = dict([like, (host.flags.get("peer-cert-file", ""), host.flags.get("peer-key-file", ""))])
     if "etcd-certfile" in files:

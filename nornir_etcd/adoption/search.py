@@ -190,7 +190,7 @@ def _read_member_list(
     except (PkiError, EtcdError) as error:
         try:
             infos = reading.read_stored_members(sessions, name, host)
-        except (RemoteError, ValueError):
+        except RemoteError, ValueError:
             raise error from None
         source = f"the members are those in the database of {name}"
         if refusal_cause(error):

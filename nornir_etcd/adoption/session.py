@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from nornir.core.configuration import Config
 from nornir.core.inventory import Host
@@ -26,7 +26,6 @@ from nornir_etcd.ssh.session import connect
 from nornir_etcd.ssh.timeout import add_timeout_remedy
 from nornir_etcd.util.threads import ThreadPool
 
-T = TypeVar("T")
 HOST_TIMEOUT_SECONDS = 30
 """The default time limit for a script. On a healthy host, a script takes well under a second."""
 Trust = Callable[[Mapping[str, Sequence[HostKey]]], bool]
@@ -167,7 +166,7 @@ class Sessions:
             host.close_connections()
 
 
-def run_in_parallel(
+def run_in_parallel[T](
     work: Callable[[str], T], names: Collection[str]
 ) -> tuple[dict[str, T], dict[str, NornirEtcdError]]:
     """Call a function for all names in parallel. Return its results and its `NornirEtcdError`s, both by name."""

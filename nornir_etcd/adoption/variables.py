@@ -118,7 +118,7 @@ def apiserver_files(host: HostFacts) -> dict[str, str]:
     """Return the files with which the host's API server connects to etcd, by flag; none if they are unknown."""
     try:
         return apiserver.parse_apiserver(host.texts[APISERVER]).files
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return {}
 
 

@@ -1,6 +1,6 @@
 """Reads the certificates that apply to a task's host: those of the controller, or those that stay on the host."""
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from nornir.core.task import Task
 
@@ -23,7 +23,7 @@ def certificates_for(member: MemberState, cluster: Cluster, observation: Cluster
         PkiError: the controller's folder cannot be read, or its CAs are outdated.
     """
     members = cluster_state(cluster, observation).members if observation else [member]
-    store = with_installed(store_of(cluster).read(), members, datetime.now(tz=timezone.utc))
+    store = with_installed(store_of(cluster).read(), members, datetime.now(tz=UTC))
     if refusal := outdated_refusal(store, cluster.name, member.settings):
         raise PkiError(refusal.problem, host=member.name, remedy=refusal.remedy)
     return store

@@ -3,7 +3,7 @@
 import time
 from collections.abc import Callable, Collection, Generator, Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
 from nornir.core import Nornir
@@ -88,7 +88,7 @@ class _RunningStep:
         step = self.step
         if self.started_at is None:
             announce("step-started", host=step.host, step=step.id)
-            self.started_at = datetime.now(tz=timezone.utc)
+            self.started_at = datetime.now(tz=UTC)
         start = time.monotonic()
         self.status = StepStatus.FAILED
         try:
@@ -147,7 +147,7 @@ def run_host_steps(
 
 def run_in_parts(
     context: ApplyContext, wave: Sequence[Step], observation: ClusterObservation, applied: Applied
-) -> Generator[None, None, None]:
+) -> Generator[None]:
     """Like `run_host_steps`, but yield once if steps have a first part, when it has succeeded on all their hosts."""
     steps = {executing_host(context, step, observation): _RunningStep(step, context) for step in wave}
     in_parts = {name: running for name, running in steps.items() if running.step.action in FIRST_PARTS}

@@ -4,11 +4,9 @@ A command's work is a generator that yields a `Stop` before each piece. A built-
 """
 
 from collections.abc import Generator
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from nornir_etcd.apply.applied import Applied
-
-_Result = TypeVar("_Result")
 
 
 class Stop(NamedTuple):
@@ -26,11 +24,11 @@ class Stop(NamedTuple):
     applied: Applied | None = None
 
 
-def run_to_end(stops: Generator[object, None, _Result]) -> _Result:
+def run_to_end[Result](stops: Generator[object, None, Result]) -> Result:
     """Run a generator to its end without waiting at its stops, and return its return value."""
     try:
         while True:
             next(stops)
     except StopIteration as end:
-        result: _Result = end.value
+        result: Result = end.value
         return result

@@ -119,7 +119,7 @@ def _preparation_waves(plan: Plan) -> range:
 
 def _run_waves(
     context: ApplyContext, plan: Plan, indexes: Sequence[int], observation: ClusterObservation, applied: Applied
-) -> Generator[Stop, None, None]:
+) -> Generator[Stop]:
     """Carry out the waves at these indexes of the plan, and yield the stops between them."""
     cluster = context.cluster
     changed_hosts: set[str] = set()

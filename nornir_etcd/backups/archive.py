@@ -7,10 +7,11 @@ import io
 import tarfile
 from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from compression import zstd
 from concurrent.futures import Future
 from contextlib import AbstractContextManager, closing, nullcontext, suppress
 from pathlib import Path, PurePosixPath
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from nornir_etcd.backups import encryption
 from nornir_etcd.backups.catalogue import list_complete_backups
@@ -30,9 +31,7 @@ from nornir_etcd.backups.unpack import (
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.backup_manifest import DATABASE, KEY_ARCHIVE, BackupManifest, File, KeyArchive
 from nornir_etcd.util.threads import ThreadPool
-from nornir_etcd.util.zstd import ZSTD_OPTIONS, zstd
-
-_Value = TypeVar("_Value")
+from nornir_etcd.util.zstd import ZSTD_OPTIONS
 
 MANIFEST_COPY_NAME = "manifest.json"
 """Name of the manifest's copy at the end of the archive. The copy names the cluster, and helps to unpack by hand."""
@@ -306,13 +305,13 @@ def _compress(chunks: Iterable[bytes]) -> Generator[bytes]:
     yield compressor.flush()
 
 
-def _in_background(function: Callable[[bytes], _Value], chunks: Iterable[bytes]) -> Iterator[tuple[bytes, _Value]]:
+def _in_background[Value](function: Callable[[bytes], Value], chunks: Iterable[bytes]) -> Iterator[tuple[bytes, Value]]:
     """Yield each chunk with its result, which another thread computes while the next chunk arrives.
 
     Hashing and compressing beside the stream from etcd saves a sixth of the time on two cores.
     """
     with ThreadPool(1, "archive") as pool:
-        pending: deque[tuple[bytes, Future[_Value]]] = deque()
+        pending: deque[tuple[bytes, Future[Value]]] = deque()
         for chunk in chunks:
             pending.append((chunk, pool.submit(function, chunk)))
             if len(pending) > 1:

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from datetime import datetime, timezone
-from typing import TypeVar
+from datetime import UTC, datetime
 
 from pydantic import BaseModel, ValidationError
 
@@ -26,7 +25,6 @@ from nornir_etcd.model.lineage import BackupHistory, ClusterStartRecord, NewestB
 from nornir_etcd.model.night import NightRecord
 from nornir_etcd.settings.problems import short_repr
 
-_Record = TypeVar("_Record", bound=BaseModel)
 _NIGHT = "nightly.last"
 _START_EXTENSION = ".start"
 """File extension of a `ClusterStartRecord`, which is named after its cluster ID. Earlier releases ignore such files."""
@@ -49,7 +47,7 @@ def read_saved_order(store: Store, cluster: str) -> tuple[Backup, ...]:
     """
     names = store.names(cluster)
     complete = _complete_backups(cluster, names)
-    now = datetime.now(timezone.utc)
+    now = datetime.now(UTC)
     with_record = (backup for backup in complete if f"{backup.id}.order" in names)
     misdated = {
         backup: record.ids for backup in with_record if (record := read_record(store, backup.order, MisdatedBackups))
@@ -115,7 +113,7 @@ def read_test_restores(
     return failure if failure and failure.overrules(success) else success
 
 
-def read_record(store: Store, path: str, kind: type[_Record]) -> _Record | None:
+def read_record[Record: BaseModel](store: Store, path: str, kind: type[Record]) -> Record | None:
     """Return a small record; None if it is missing or damaged. Raise BackupError if the store does not work."""
     with suppress(BackupDamaged, ValidationError):
         return kind.model_validate_json(normalise_text_file(store.read(path)))
@@ -135,7 +133,7 @@ def recording_failure(store: Store, backup: Backup, kind: type[BackupError]) -> 
     except kind as error:
         if not isinstance(error, BackupNotTested):
             is_damage = isinstance(error, BackupDamaged)
-            failure = RestoreTestFailure(at=datetime.now(timezone.utc), error=str(error), is_damage=is_damage)
+            failure = RestoreTestFailure(at=datetime.now(UTC), error=str(error), is_damage=is_damage)
             with suppress(BackupError):  # The error about the backup matters more.
                 save_record(store, backup.failure, failure)
         raise
@@ -199,7 +197,7 @@ def _without_future_backups(complete: tuple[Backup, ...]) -> tuple[Backup, ...]:
 
     Future dates appear when a clock is set back. Such backups must not hide the backups that were saved afterwards.
     """
-    now = datetime.now(timezone.utc)
+    now = datetime.now(UTC)
     return tuple(backup for backup in complete if not is_in_future(backup.time, now)) or complete[:1]
 
 
@@ -212,7 +210,7 @@ def read_newest_backups(store: Store, cluster: str, peer_urls: Iterable[str] = (
         BackupError: the store does not work.
     """
     names = store.names(cluster)
-    now = datetime.now(timezone.utc)
+    now = datetime.now(UTC)
     archives = {name.partition(".")[0] for name in names if ".tar.zst" in name}
     stored = tuple(backup for backup in _complete_backups(cluster, names) if backup.id in archives)
     complete = _without_future_backups(stored)

@@ -4,10 +4,10 @@ The file names in an archive are never used as paths on this machine.
 """
 
 import os
-import sys
 import tarfile
 import zipfile
 from collections.abc import Callable, Generator, Iterator, Sequence
+from compression.zstd import DecompressionParameter, ZstdFile
 from contextlib import contextmanager
 from functools import partial
 from gzip import GzipFile
@@ -19,11 +19,6 @@ from nornir_etcd.backups.stream import CHUNK_BYTES, Stream, over_limit_error, tr
 from nornir_etcd.exceptions import BackupDamaged, BackupError
 from nornir_etcd.util.escape import printable
 from nornir_etcd.util.threads import ThreadPool
-
-if sys.version_info >= (3, 14):
-    from compression.zstd import DecompressionParameter, ZstdFile
-else:
-    from backports.zstd import DecompressionParameter, ZstdFile
 
 MAX_FILES = 10_000
 """Maximum number of files in a folder, or in all nested archives together. A data directory has about 15."""

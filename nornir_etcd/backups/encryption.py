@@ -123,7 +123,7 @@ def read_private_keys(
         ) from None
     except InventoryError as error:
         raise BackupError(str(error).replace(str(path), subject, 1)) from None
-    except (pyrage.IdentityError, ValueError, UnsupportedAlgorithm, PkiError):
+    except pyrage.IdentityError, ValueError, UnsupportedAlgorithm, PkiError:
         remedy = "use the file of age-keygen, or an SSH key without a passphrase"
         raise unusable(found="no usable key", remedy=remedy) from None
 

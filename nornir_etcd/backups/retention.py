@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import NamedTuple
 
 from nornir_etcd.backups.catalogue import (
@@ -66,7 +66,7 @@ def prune_backups(store: Store, cluster: str, keep: RetentionPolicy, *, dry_run:
     names = store.names(cluster)
     files = {name: backup for name in names if (backup := Backup.of(cluster, name))}
     complete = list_complete_backups(store, cluster)
-    now = datetime.now(timezone.utc)
+    now = datetime.now(UTC)
     cutoff = now - timedelta(seconds=ABANDONED_SECONDS)
     removed = {backup for backup in files.values() if backup not in complete and backup.time < cutoff}
     if expired_backups(complete, (), keep):
@@ -122,7 +122,7 @@ def expired_backups(
     for period_of, count in zip(_PERIODS, keep, strict=True):
         periods: list[object] = []
         for backup in newest_first:
-            period = period_of(backup.time.astimezone(timezone.utc))
+            period = period_of(backup.time.astimezone(UTC))
             if len(periods) < count and (period not in periods[-1:] or backup is newest_first[-1]):
                 periods.append(period)
                 kept.add(backup)

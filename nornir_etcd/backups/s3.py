@@ -4,7 +4,7 @@ import hashlib
 from base64 import b64encode
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from io import BytesIO
 from typing import Any
 
@@ -150,7 +150,7 @@ class S3Store:
 
         Errors are ignored, because not every service or bucket policy allows these requests.
         """
-        oldest = datetime.now(timezone.utc) - timedelta(seconds=ABANDONED_SECONDS)
+        oldest = datetime.now(UTC) - timedelta(seconds=ABANDONED_SECONDS)
         with suppress(BackupError):
             for upload in self._list("list_multipart_uploads", "Uploads", Prefix=f"{self._prefix}{folder}/"):
                 if upload["Initiated"] < oldest:

@@ -6,7 +6,7 @@ import sqlite3
 import struct
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
-from typing import Any
+from typing import Any, Self
 
 from nornir_etcd.backups.database_file import DatabaseFile, fill_index
 from nornir_etcd.backups.snapshot import Snapshot
@@ -62,7 +62,7 @@ class StoredValues:
         self.revision = self.compact_revision = 0
         self._bumped_revision = 0
 
-    def __enter__(self) -> StoredValues:  # noqa: PYI034 - Python 3.10 has no Self
+    def __enter__(self) -> Self:
         with ExitStack() as opened, self._file.converting_errors():
             self._index = opened.enter_context(closing(sqlite3.connect("")))
             with self._file.verifying_checksum():

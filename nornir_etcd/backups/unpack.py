@@ -3,20 +3,19 @@
 import json
 import tarfile
 from collections.abc import Callable, Generator, Iterator
+from compression import zstd
 from contextlib import AbstractContextManager, contextmanager, suppress
 from datetime import datetime
 from pathlib import Path, PurePosixPath
-from typing import TypeAlias
 
 from nornir_etcd.backups.checksum import Checksum
 from nornir_etcd.backups.folder import file_errors
 from nornir_etcd.exceptions import BackupDamaged, BackupError
 from nornir_etcd.model.backup_manifest import DATABASE, BackupManifest
 from nornir_etcd.signers import private_files
-from nornir_etcd.util.zstd import zstd
 
-Write: TypeAlias = Callable[[memoryview], object]
-CreateFile: TypeAlias = Callable[[str], AbstractContextManager[Write]]
+type Write = Callable[[memoryview], object]
+type CreateFile = Callable[[str], AbstractContextManager[Write]]
 """A function that gets the name of a file in an archive, and yields the function that consumes its content."""
 _CHUNK_BYTES = 1024 * 1024
 """Maximum number of bytes to decompress at once: a few bytes can become gigabytes."""

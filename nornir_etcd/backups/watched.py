@@ -15,7 +15,7 @@ from contextlib import suppress
 from functools import wraps
 from multiprocessing.connection import Connection, Pipe
 from pathlib import Path
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import lazy_loader
 
@@ -29,19 +29,18 @@ _EXIT_SECONDS = 1.0
 _CHILD_CODE = "import sys; sys.path += {!r}; from nornir_etcd.backups.folder import serve_steps; serve_steps({}, {!r})"
 _CHILD_PATH = [str(Path(__file__).parents[2]), str(Path(lazy_loader.__file__).parents[1])]
 """The folders of the packages that the child imports. To start quickly, it does not look for installed packages."""
-_Method = TypeVar("_Method", bound=Callable[..., Any])
 _timed_out_at: dict[Path, float] = {}
 """The monotonic time of each folder's last timeout. Calls soon after it fail at once, instead of waiting again."""
 
 
-def _in_child_process(method: _Method) -> _Method:
+def _in_child_process[Method: Callable[..., Any]](method: Method) -> Method:
     """Wrap a method of `FolderStore` so that it runs in the child process."""
 
     @wraps(method)
     def call(self: WatchedFolder, *arguments: Any) -> Any:
         return self.call(method.__name__, *arguments)
 
-    return cast("_Method", call)
+    return cast("Method", call)
 
 
 class WatchedFolder(FolderStore):

@@ -30,7 +30,7 @@ import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import TYPE_CHECKING, Literal, NamedTuple, TypedDict, TypeVar
+from typing import Literal, NamedTuple, TypedDict, Unpack
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.etcd.answers import MemberStatus
@@ -41,17 +41,12 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.report.model import Finding, Severity
 from nornir_etcd.unknown import Maybe, Unknown
 
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
-
-
 # Checks import these types from here, because nearly every signature uses them.
 __all__ = ["ClusterState", "Finding", "MemberState"]
 logger = logging.getLogger(__name__)
 EXCEPTION = "exception"
 """The evidence key under which a finding has the type of the exception that its check has raised."""
 
-T = TypeVar("T")
 Source = Literal["host", "endpoint"]
 Sources = frozenset[Source]
 Worst = Literal["advice", "warning", "critical"]
@@ -245,14 +240,14 @@ class Check:
         reason = why.reason if isinstance(why, Unknown) else why
         return self.showing(**evidence).finding(Severity.UNKNOWN, reason, remedy)
 
-    def maybe(self, value: Maybe[T]) -> T | None:
+    def maybe[T](self, value: Maybe[T]) -> T | None:
         """Return a value that was read, or None if it is unknown. The check continues, but can then no longer be ok."""
         if isinstance(value, Unknown):
             self.doubts.append(value)
             return None
         return value
 
-    def require(self, value: Maybe[T], problem: str = "", remedy: str = "") -> T:
+    def require[T](self, value: Maybe[T], problem: str = "", remedy: str = "") -> T:
         """Return a value that was read. If it is unknown, the check ends here with the finding `unknown`.
 
         Args:
@@ -288,7 +283,6 @@ class Check:
 Findings = Finding | Iterable[Finding]
 OfMember = Callable[[Check, MemberState], Findings]
 OfCluster = Callable[[Check], Findings]
-Function = TypeVar("Function", OfMember, OfCluster)
 
 
 class Checks:
@@ -310,7 +304,7 @@ class Checks:
         """Declare a check that runs once for the whole cluster. The arguments are attributes of `Kind`."""
         return partial(self._declare, Kind(code, "", _sources(reads), worst, **options))
 
-    def _declare(self, kind: Kind, function: Function) -> Function:
+    def _declare[Function: (OfMember, OfCluster)](self, kind: Kind, function: Function) -> Function:
         """Add a check. It replaces one with the same code, as when a cell of a notebook runs twice."""
         self.kinds[:] = [other for other in self.kinds if other.code != kind.code]
         question, _, description = (function.__doc__ or "").partition("\n")

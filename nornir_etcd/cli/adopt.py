@@ -15,33 +15,33 @@ app = typer.Typer(rich_markup_mode=None)
 @app.command()
 def adopt(
     hosts: Annotated[
-        list[str] | None, typer.Argument(metavar="[USER@]HOST...", help="A host of the cluster. One is enough.")
+        list[str] | None, typer.Argument(metavar="[USER@]HOST...", description="A host of the cluster. One is enough.")
     ] = None,
     directory: Annotated[
-        Path, typer.Option(metavar="DIR", help="Workspace directory, new or empty. The cluster gets its name.")
+        Path, typer.Option(metavar="DIR", description="Workspace directory, new or empty. The cluster gets its name.")
     ] = ADOPT_DIRECTORY,
     from_ansible: Annotated[
         list[Path] | None,
-        typer.Option(metavar="PATH", help="Take names and SSH settings from an Ansible inventory. Repeatable."),
+        typer.Option(metavar="PATH", description="Take names and SSH settings from an Ansible inventory. Repeatable."),
     ] = None,
     group: Annotated[
-        str, typer.Option(metavar="NAME", help="Group of the members in the Ansible inventory. Default: etcd.")
+        str, typer.Option(metavar="NAME", description="Group of the members in the Ansible inventory. Default: etcd.")
     ] = "",
-    port: Annotated[int | None, typer.Option("-p", "--port", min=0, max=65535, help="SSH port.")] = None,
-    key: Annotated[Path | None, typer.Option("-i", "--key", metavar="FILE", help="SSH key.")] = None,
-    jump: Annotated[str, typer.Option("-J", "--jump", metavar="[USER@]HOST", help="SSH jump host.")] = "",
+    port: Annotated[int | None, typer.Option("-p", "--port", ge=0, le=65535, description="SSH port.")] = None,
+    key: Annotated[Path | None, typer.Option("-i", "--key", metavar="FILE", description="SSH key.")] = None,
+    jump: Annotated[str, typer.Option("-J", "--jump", metavar="[USER@]HOST", description="SSH jump host.")] = "",
     ask_sudo_password: Annotated[
-        bool, typer.Option("-K", "--ask-sudo-password", help="Ask for the sudo password.")
+        bool, typer.Option("-K", "--ask-sudo-password", description="Ask for the sudo password.")
     ] = False,
     host_timeout: Annotated[
         int | None,
-        typer.Option(metavar="SECONDS", min=1, max=86400, help="Time limit for reading a host. Default: 30."),
+        typer.Option(metavar="SECONDS", ge=1, le=86400, description="Time limit for reading a host. Default: 30."),
     ] = None,
     no_ca_key: Annotated[
-        bool, typer.Option("--no-ca-key", help="Leave the private key of etcd's CA on its host.")
+        bool, typer.Option("--no-ca-key", description="Leave the private key of etcd's CA on its host.")
     ] = False,
     yes: Annotated[
-        bool, typer.Option("--yes", help="Trust new SSH host keys, and add new members, without asking.")
+        bool, typer.Option("--yes", description="Trust new SSH host keys, and add new members, without asking.")
     ] = False,
 ) -> None:
     """Create a workspace for a cluster that already runs.

@@ -18,7 +18,9 @@ app = commands("Save, list, verify and remove backups.", subcommands("backup"))
 def list_(
     config: ConfigOption = Path("config.yaml"),
     settings: SettingsOption = None,
-    output_format: Annotated[Literal["table", "json"], typer.Option("--format", help="Output format.")] = "table",
+    output_format: Annotated[
+        Literal["table", "json"], typer.Option("--format", description="Output format.")
+    ] = "table",
 ) -> None:
     """List the backups of all clusters. Includes clusters in the same store that are not in the inventory.
 
@@ -35,17 +37,20 @@ def check(
         str,
         typer.Argument(
             metavar="[ID]",
-            help="Backup to verify: its ID, newest (the default), or a file with a snapshot.",
+            description="Backup to verify: its ID, newest (the default), or a file with a snapshot.",
         ),
     ] = "",
     config: ConfigOption = Path("config.yaml"),
     settings: SettingsOption = None,
-    every: Annotated[bool, typer.Option("--all", help="Verify all backups.")] = False,
+    every: Annotated[bool, typer.Option("--all", description="Verify all backups.")] = False,
     rehearse: Annotated[
-        bool, typer.Option("--rehearse", help="Also restore them into a temporary etcd, and compare the data.")
+        bool, typer.Option("--rehearse", description="Also restore them into a temporary etcd, and compare the data.")
     ] = False,
     ask_sudo_password: Annotated[
-        bool, typer.Option("-K", "--ask-sudo-password", help="Ask for the sudo password, for a test restore on a host.")
+        bool,
+        typer.Option(
+            "-K", "--ask-sudo-password", description="Ask for the sudo password, for a test restore on a host."
+        ),
     ] = False,
 ) -> None:
     """Read backups and verify them completely. An encrypted database needs the key in etcd_backup_identity."""
@@ -58,7 +63,7 @@ def check(
 def prune(
     config: ConfigOption = Path("config.yaml"),
     settings: SettingsOption = None,
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Only show what would be removed.")] = False,
+    dry_run: Annotated[bool, typer.Option("--dry-run", description="Only show what would be removed.")] = False,
 ) -> None:
     """Remove old backups. The settings etcd_backup_keep_* decide which. Also removes incomplete backups."""
     from nornir_etcd.cli.handlers.backup import prune_backups  # noqa: PLC0415 - keeps --help quick

@@ -91,7 +91,7 @@ def commands(help_text: str, runbooks: Mapping[str, Callable[..., Report]]) -> t
         help_text: the description that --help shows.
         runbooks: the runbooks, by the names of their subcommands.
     """
-    app = typer.Typer(cls=GroupWithHelp, help=help_text, no_args_is_help=True, rich_markup_mode=None)
+    app = typer.Typer(cls=GroupWithHelp, description=help_text, no_args_is_help=True, rich_markup_mode=None)
     for name, runbook in runbooks.items():
         app.command(name, cls=CommandWithHelp)(command(runbook))
     return app

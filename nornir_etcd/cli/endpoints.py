@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 
@@ -108,7 +108,7 @@ def _file_problems(files: Mapping[str, str], endpoints: Sequence[str]) -> Iterat
     for check in (*checks, partial(channel_credentials, "", files)):
         try:
             check()
-        except PkiError as error:  # noqa: PERF203 - all problems are reported at once
+        except PkiError as error:
             error.remedy = error.remedy.replace(
                 FILES_REMEDY, ""
             )  # That part of the remedy only applies to an inventory.
@@ -117,7 +117,7 @@ def _file_problems(files: Mapping[str, str], endpoints: Sequence[str]) -> Iterat
     info = None
     with suppress(PkiError, KeyError):
         info = load_pem_file("", files["cert"], certificates.describe)
-    now = datetime.now(tz=timezone.utc)
+    now = datetime.now(tz=UTC)
     if info and not info.not_before <= now < info.not_after:
         expired = f"expired on {info.not_after:%Y-%m-%d %H:%M} UTC; renew it"
         early = f"is not valid before {info.not_before:%Y-%m-%d %H:%M} UTC; check this machine's clock"

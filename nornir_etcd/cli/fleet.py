@@ -136,7 +136,7 @@ class JsonLinesWriter:
             try:
                 with os.fdopen(textfile.open_safely(absolute, os.O_WRONLY | os.O_CREAT | flags), "w") as file:
                     file.write(line)
-            except OSError as error:  # noqa: PERF203 - each file fails alone
+            except OSError as error:
                 self.failures[path] = error.strerror or str(error)
 
     def with_full_reports(self, report: Report) -> Report:

@@ -17,13 +17,18 @@ def history(
     *,
     config: ConfigOption = Path("config.yaml"),
     hosts: Annotated[
-        list[str] | None, typer.Option(metavar="NAME,...", help="Select the clusters of these hosts. Repeatable.")
+        list[str] | None,
+        typer.Option(metavar="NAME,...", description="Select the clusters of these hosts. Repeatable."),
     ] = None,
     settings: SettingsOption = None,
-    last: Annotated[int, typer.Option(metavar="N", min=0, help="Show this many of the newest runs. 0: all.")] = 20,
-    output_format: Annotated[Literal["table", "json"], typer.Option("--format", help="Output format.")] = "table",
+    last: Annotated[
+        int, typer.Option(metavar="N", ge=0, description="Show this many of the newest runs. 0: all.")
+    ] = 20,
+    output_format: Annotated[
+        Literal["table", "json"], typer.Option("--format", description="Output format.")
+    ] = "table",
     ask_sudo_password: Annotated[
-        bool, typer.Option("-K", "--ask-sudo-password", help="Ask for the sudo password.")
+        bool, typer.Option("-K", "--ask-sudo-password", description="Ask for the sudo password.")
     ] = False,
 ) -> None:
     """Show the runs that have changed the clusters.

@@ -9,7 +9,7 @@ import typer
 
 from nornir_etcd.cli.options import ConfigOption
 
-app = typer.Typer(help="Trust the SSH keys of the hosts.", no_args_is_help=True, rich_markup_mode=None)
+app = typer.Typer(description="Trust the SSH keys of the hosts.", no_args_is_help=True, rich_markup_mode=None)
 
 
 @app.callback()
@@ -21,9 +21,9 @@ def _hosts() -> None:
 def trust(
     config: ConfigOption = Path("config.yaml"),
     hosts: Annotated[
-        list[str] | None, typer.Option(metavar="NAME,...", help="Fetch keys from these hosts only. Repeatable.")
+        list[str] | None, typer.Option(metavar="NAME,...", description="Fetch keys from these hosts only. Repeatable.")
     ] = None,
-    yes: Annotated[bool, typer.Option("--yes", help="Add new keys without asking.")] = False,
+    yes: Annotated[bool, typer.Option("--yes", description="Add new keys without asking.")] = False,
 ) -> None:
     """Fetch the SSH host keys and add new ones to known_hosts.
 

@@ -9,10 +9,10 @@ import typer
 
 from nornir_etcd.cli.options import ConfigOption, SettingsOption
 
-app = typer.Typer(help="Distribute images without internet access.", no_args_is_help=True, rich_markup_mode=None)
+app = typer.Typer(description="Distribute images without internet access.", no_args_is_help=True, rich_markup_mode=None)
 
 _FromOption = Annotated[
-    list[Path], typer.Option("--from", metavar="DIR", help="Directory with image archives (*.tar). Repeatable.")
+    list[Path], typer.Option("--from", metavar="DIR", description="Directory with image archives (*.tar). Repeatable.")
 ]
 
 
@@ -20,7 +20,9 @@ _FromOption = Annotated[
 def list_(
     config: ConfigOption = Path("config.yaml"),
     settings: SettingsOption = None,
-    output_format: Annotated[Literal["table", "json"], typer.Option("--format", help="Output format.")] = "table",
+    output_format: Annotated[
+        Literal["table", "json"], typer.Option("--format", description="Output format.")
+    ] = "table",
 ) -> None:
     """List the images that the hosts need."""
     from nornir_etcd.cli.handlers.images import print_images  # noqa: PLC0415 - keeps --help quick
@@ -34,16 +36,18 @@ def push(
     config: ConfigOption = Path("config.yaml"),
     settings: SettingsOption = None,
     ca: Annotated[
-        Path | None, typer.Option(metavar="FILE", help="CA certificate of the registry, if it has a private CA.")
+        Path | None, typer.Option(metavar="FILE", description="CA certificate of the registry, if it has a private CA.")
     ] = None,
     user: Annotated[
         str,
-        typer.Option(metavar="NAME", help="User name for the registry. Asks for the password."),
+        typer.Option(metavar="NAME", description="User name for the registry. Asks for the password."),
     ] = "",
     password_env: Annotated[
-        str, typer.Option(metavar="VARIABLE", help="Environment variable that contains the password.")
+        str, typer.Option(metavar="VARIABLE", description="Environment variable that contains the password.")
     ] = "",
-    plain_http: Annotated[bool, typer.Option("--plain-http", help="Connect to the registry without TLS.")] = False,
+    plain_http: Annotated[
+        bool, typer.Option("--plain-http", description="Connect to the registry without TLS.")
+    ] = False,
 ) -> None:
     """Push the images that the hosts need from archives to the registry."""
     from nornir_etcd.cli.handlers.images import push_images  # noqa: PLC0415 - keeps --help quick
@@ -57,10 +61,10 @@ def load(
     config: ConfigOption = Path("config.yaml"),
     settings: SettingsOption = None,
     hosts: Annotated[
-        list[str] | None, typer.Option(metavar="NAME,...", help="Load images on these hosts only. Repeatable.")
+        list[str] | None, typer.Option(metavar="NAME,...", description="Load images on these hosts only. Repeatable.")
     ] = None,
     ask_sudo_password: Annotated[
-        bool, typer.Option("-K", "--ask-sudo-password", help="Ask for the sudo password of the hosts.")
+        bool, typer.Option("-K", "--ask-sudo-password", description="Ask for the sudo password of the hosts.")
     ] = False,
 ) -> None:
     """Load images from archives onto the hosts, over SSH. Needs no registry, and resumes interrupted transfers."""

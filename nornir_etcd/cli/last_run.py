@@ -49,7 +49,7 @@ def record_failure(path: Path, report: Report) -> bool:
         check_report_path(path)
         before = read_last_report(path)
         save_report(report, path, as_json=True)
-    except (NornirEtcdError, OSError):  # If the error cannot be saved, each run reports it.
+    except NornirEtcdError, OSError:  # If the error cannot be saved, each run reports it.
         return True
     return before is None or abort_reason(before) != abort_reason(report) or report.runbook in REPEATING_RUNBOOKS
 

@@ -64,7 +64,7 @@ class _TopLevelCommands(GroupWithHelp):
 app = typer.Typer(
     name="nornir-etcd",
     cls=_TopLevelCommands,
-    help="Deploy, verify and operate the etcd of a Kubernetes control plane.",
+    description="Deploy, verify and operate the etcd of a Kubernetes control plane.",
     epilog="Run 'nornir-etcd COMMAND --help' for the details and options of a command.",
     no_args_is_help=True,
     add_completion=False,
@@ -77,12 +77,12 @@ app = typer.Typer(
 @app.callback(invoke_without_command=True)
 def _handle_global_options(
     *,
-    version: Annotated[bool, typer.Option("--version", help="Show the version and exit.")] = False,
+    version: Annotated[bool, typer.Option("--version", description="Show the version and exit.")] = False,
     install_completion: Annotated[
-        bool, typer.Option("--install-completion", help="Install completion for this shell: bash, zsh or fish.")
+        bool, typer.Option("--install-completion", description="Install completion for this shell: bash, zsh or fish.")
     ] = False,
     show_completion: Annotated[
-        bool, typer.Option("--show-completion", help="Print the completion script for this shell.")
+        bool, typer.Option("--show-completion", description="Print the completion script for this shell.")
     ] = False,
 ) -> None:
     if version:
@@ -119,29 +119,31 @@ _add_runbooks({})
 @app.command()
 def init(
     directory: Annotated[
-        Path, typer.Argument(metavar="DIR", help="Workspace directory. Created if it does not exist.")
+        Path, typer.Argument(metavar="DIR", description="Workspace directory. Created if it does not exist.")
     ],
     from_ansible: Annotated[
         list[Path] | None,
-        typer.Option(metavar="PATH", help="Import hosts and variables from an Ansible inventory. Repeatable."),
+        typer.Option(metavar="PATH", description="Import hosts and variables from an Ansible inventory. Repeatable."),
     ] = None,
     group: Annotated[
-        str, typer.Option(metavar="NAME", help="Group of the members in the Ansible inventory. Default: etcd.")
+        str, typer.Option(metavar="NAME", description="Group of the members in the Ansible inventory. Default: etcd.")
     ] = "",
     playbook: Annotated[
-        Path | None, typer.Option(metavar="FILE", help="Also import the variables of the etcd plays in this playbook.")
+        Path | None,
+        typer.Option(metavar="FILE", description="Also import the variables of the etcd plays in this playbook."),
     ] = None,
     to_verify: Annotated[
         bool,
         typer.Option(
             "--to-verify",
-            help="Copy only what verify needs from the current workspace. Leaves out the CA's and the members' keys.",
+            description="Copy only what verify needs from the current workspace. "
+            "Leaves out the CA's and the members' keys.",
         ),
     ] = False,
     config: Annotated[
-        Path, typer.Option(metavar="FILE", help="Nornir configuration file to copy. Requires --to-verify.")
+        Path, typer.Option(metavar="FILE", description="Nornir configuration file to copy. Requires --to-verify.")
     ] = Path("config.yaml"),
-    yes: Annotated[bool, typer.Option("--yes", help="Update an existing workspace without asking.")] = False,
+    yes: Annotated[bool, typer.Option("--yes", description="Update an existing workspace without asking.")] = False,
 ) -> None:
     """Create a workspace for a new cluster.
 
@@ -165,7 +167,7 @@ def init(
 @app.command()
 def checks(
     output_format: Annotated[
-        Literal["table", "markdown", "json"], typer.Option("--format", help="Output format.")
+        Literal["table", "markdown", "json"], typer.Option("--format", description="Output format.")
     ] = "table",
 ) -> None:
     """List the checks of verify, with severities and settings."""
@@ -176,8 +178,8 @@ def checks(
 
 @app.command(context_settings={"allow_interspersed_args": False})
 def run(
-    file: Annotated[str, typer.Argument(metavar="FILE", help="Python file, such as runbooks/verify.py.")],
-    arguments: Annotated[list[str] | None, typer.Argument(help="Options and arguments for that file.")] = None,
+    file: Annotated[str, typer.Argument(metavar="FILE", description="Python file, such as runbooks/verify.py.")],
+    arguments: Annotated[list[str] | None, typer.Argument(description="Options and arguments for that file.")] = None,
 ) -> None:
     """Run a runbook or another Python script.
 

@@ -10,9 +10,10 @@ from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.exit_codes import ExitStyle
 from nornir_etcd.runbooks.arguments import Option, names_backup
 
-ConfigOption = Annotated[Path, typer.Option(metavar="FILE", help="Path to the Nornir configuration file.")]
+ConfigOption = Annotated[Path, typer.Option(metavar="FILE", description="Path to the Nornir configuration file.")]
 SettingsOption = Annotated[
-    list[str] | None, typer.Option("--set", metavar="KEY=VALUE", help="Override an inventory variable. Repeatable.")
+    list[str] | None,
+    typer.Option("--set", metavar="KEY=VALUE", description="Override an inventory variable. Repeatable."),
 ]
 """The options --config and --set, for commands that are not made from a runbook."""
 ADOPT_DIRECTORY = Path("etcd")

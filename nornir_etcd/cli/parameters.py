@@ -135,7 +135,7 @@ def _typer_option(parameter: Parameter) -> Parameter:
     default = ... if default is Parameter.empty else default  # An ellipsis is Typer's mark for a required option.
     text = option.text
     if option.is_operand:
-        operand = typer.Argument(None, metavar=option.value, help=text, show_default=False)
+        operand = typer.Argument(None, metavar=option.value, description=text, show_default=False)
         return parameter.replace(kind=Parameter.KEYWORD_ONLY, default=operand, annotation=kind)
     if _is_list(option.value):
         kind = list[str] | None
@@ -149,8 +149,8 @@ def _typer_option(parameter: Parameter) -> Parameter:
         *short_names,
         long_name,
         metavar=option.value,
-        help=text,
-        min=0 if option.value == "N" else None,
+        description=text,
+        ge=0 if option.value == "N" else None,
         rich_help_panel=option_group(parameter.name),
     )
     return parameter.replace(kind=Parameter.KEYWORD_ONLY, default=typer_option, annotation=kind)

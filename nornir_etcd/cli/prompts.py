@@ -115,7 +115,7 @@ def ask(option: str, secret: str, *, instead: str, twice: bool = False) -> str:
         with keep_prompt_interruptible():
             answer = getpass.getpass(f"{secret[0].upper()}{secret[1:]}: ")
             again = getpass.getpass(f"The {secret} again: ") if answer and twice else answer
-    except (EOFError, OSError, termios.error):  # The terminal may have closed.
+    except EOFError, OSError, termios.error:  # The terminal may have closed.
         answer = again = ""
     if not answer:
         raise InventoryError(f"{option}: the {secret} was not entered")

@@ -10,13 +10,15 @@ import typer
 WORSE = 1
 """Exit code of `diff`: something got worse."""
 
-app = typer.Typer(help="Show and compare saved reports.", no_args_is_help=True, rich_markup_mode=None)
+app = typer.Typer(description="Show and compare saved reports.", no_args_is_help=True, rich_markup_mode=None)
 
 
 @app.command()
 def show(
-    report: Annotated[Path, typer.Argument(readable=False, help="JSON report written by --output, or - for stdin.")],
-    verbose: Annotated[bool, typer.Option("-v", "--verbose", help="Show all findings and all diffs.")] = False,
+    report: Annotated[
+        Path, typer.Argument(readable=False, description="JSON report written by --output, or - for stdin.")
+    ],
+    verbose: Annotated[bool, typer.Option("-v", "--verbose", description="Show all findings and all diffs.")] = False,
 ) -> None:
     """Show a saved report."""
     from nornir_etcd.cli.handlers.report import show_report  # noqa: PLC0415 - keeps --help quick
@@ -26,9 +28,9 @@ def show(
 
 @app.command()
 def diff(
-    before: Annotated[Path, typer.Argument(readable=False, help="Earlier report.")],
-    after: Annotated[Path, typer.Argument(readable=False, help="Later report.")],
-    output_format: Annotated[Literal["text", "json"], typer.Option("--format", help="Output format.")] = "text",
+    before: Annotated[Path, typer.Argument(readable=False, description="Earlier report.")],
+    after: Annotated[Path, typer.Argument(readable=False, description="Later report.")],
+    output_format: Annotated[Literal["text", "json"], typer.Option("--format", description="Output format.")] = "text",
 ) -> None:
     """Show what got better or worse between two reports. The exit code is 1 if anything got worse."""
     from nornir_etcd.cli.handlers.report import print_differences  # noqa: PLC0415 - keeps --help quick

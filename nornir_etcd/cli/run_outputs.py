@@ -7,7 +7,7 @@ still show the last run, which may have been a success.
 import os
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack, suppress
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -48,7 +48,7 @@ class RunOutputs:
         self._dry_run = bool(values.get("dry_run"))
         self._events: Path | None = values.get("events") and values["events"].absolute()
         self._announced_code = ""
-        self._started_at = datetime.now(tz=timezone.utc)
+        self._started_at = datetime.now(tz=UTC)
 
     @property
     def has_files(self) -> bool:
@@ -94,7 +94,7 @@ class RunOutputs:
             runbook=self._name,
             dry_run=self._dry_run,
             started_at=self._started_at,
-            finished_at=datetime.now(tz=timezone.utc),
+            finished_at=datetime.now(tz=UTC),
             clusters=[ClusterReport(name=NO_CLUSTER, outcome=Outcome.FAILED, members=[], error=error)],
         )
 

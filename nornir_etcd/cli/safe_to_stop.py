@@ -13,36 +13,41 @@ app = typer.Typer(add_completion=False, rich_markup_mode=None)
 
 
 def _tls_file_option(text: str) -> object:
-    return typer.Option(metavar="FILE", help=f"{text} Requires --endpoints.", rich_help_panel=WITHOUT_INVENTORY)
+    return typer.Option(metavar="FILE", description=f"{text} Requires --endpoints.", rich_help_panel=WITHOUT_INVENTORY)
 
 
 @app.command("safe-to-stop", cls=CommandWithHelp)
 def safe_to_stop(
-    host: Annotated[str, typer.Argument(metavar="HOST", help="A host's name or address, or the name of its member.")],
+    host: Annotated[
+        str, typer.Argument(metavar="HOST", description="A host's name or address, or the name of its member.")
+    ],
     *,
     hold: Annotated[
         str | None,
-        typer.Option(metavar="TIME", help="If it is safe, reserve the stop for this long, such as 30m."),
+        typer.Option(metavar="TIME", description="If it is safe, reserve the stop for this long, such as 30m."),
     ] = None,
-    release: Annotated[bool, typer.Option("--release", help="End the hold for this host.")] = False,
+    release: Annotated[bool, typer.Option("--release", description="End the hold for this host.")] = False,
     owner: Annotated[
-        str | None, typer.Option(metavar="NAME", help="Owner of the hold. Default: user@hostname of this machine.")
+        str | None,
+        typer.Option(metavar="NAME", description="Owner of the hold. Default: user@hostname of this machine."),
     ] = None,
     config: ConfigOption = Path("config.yaml"),
     settings: SettingsOption = None,
-    no_ssh: Annotated[bool, typer.Option("--no-ssh", help="Check etcd only, without connecting to the hosts.")] = False,
+    no_ssh: Annotated[
+        bool, typer.Option("--no-ssh", description="Check etcd only, without connecting to the hosts.")
+    ] = False,
     accept_unknown: Annotated[
         bool,
         typer.Option(
             "--accept-unknown",
-            help="Accept that the next start, an API server, another etcd or a link cannot be checked.",
+            description="Accept that the next start, an API server, another etcd or a link cannot be checked.",
         ),
     ] = False,
     endpoints: Annotated[
         list[str] | None,
         typer.Option(
             metavar="ADDRESS,...",
-            help="Ask all members at these addresses, without inventory or SSH. Repeatable.",
+            description="Ask all members at these addresses, without inventory or SSH. Repeatable.",
             rich_help_panel=WITHOUT_INVENTORY,
         ),
     ] = None,
@@ -50,7 +55,7 @@ def safe_to_stop(
     cert: Annotated[Path | None, _tls_file_option("Client certificate.")] = None,
     key: Annotated[Path | None, _tls_file_option("Private key of the client certificate.")] = None,
     ask_sudo_password: Annotated[
-        bool, typer.Option("-K", "--ask-sudo-password", help="Ask for the sudo password.")
+        bool, typer.Option("-K", "--ask-sudo-password", description="Ask for the sudo password.")
     ] = False,
 ) -> None:
     """Check whether a host can stop without an outage.

@@ -45,7 +45,7 @@ def stub_app(file: str) -> typer.Typer | None:
     try:
         path = Path(file).expanduser()
         script = Script(ast.parse(textfile.read(path)), path)
-    except (InventoryError, SyntaxError, ValueError, RuntimeError):  # The file is missing, or is being edited.
+    except InventoryError, SyntaxError, ValueError, RuntimeError:  # The file is missing, or is being edited.
         return None
     return stub_of_script(script, calls_of(script))
 
@@ -62,7 +62,7 @@ def stub_of_script(script: Script, calls: Sequence[ScriptCall]) -> typer.Typer |
         if started is None:
             return None
         app.command()(command(started))
-    except (InventoryError, ValueError):  # The script itself reports what is wrong with its runbook.
+    except InventoryError, ValueError:  # The script itself reports what is wrong with its runbook.
         return None
     return app
 

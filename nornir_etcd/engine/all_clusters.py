@@ -4,7 +4,7 @@ import secrets
 from collections.abc import Collection, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
@@ -68,7 +68,7 @@ def run_clusters(command: Command, nr: Nornir, options: RunOptions) -> Report:
 
 
 def _run_clusters(command: Command, nr: Nornir, options: RunOptions, interruption: Interruption) -> Report:
-    started = datetime.now(tz=timezone.utc)
+    started = datetime.now(tz=UTC)
     fleet = options.fleet
     users_kinds = added_kinds()
     selection = selection_for(options)
@@ -163,7 +163,7 @@ def _as_list(names: str | Collection[str]) -> list[str]:
 
 
 def _final_report(report: Report, clusters: list[ClusterReport], warnings: Collection[str] = ()) -> Report:
-    now = datetime.now(tz=timezone.utc)
+    now = datetime.now(tz=UTC)
     return report.model_copy(update={"clusters": clusters, "warnings": list(warnings), "finished_at": now})
 
 

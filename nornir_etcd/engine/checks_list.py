@@ -29,7 +29,7 @@ def added_kinds() -> tuple[Kind, ...]:
     for entry in entry_points(group=GROUP):
         try:
             entry.load()
-        except Exception as error:  # noqa: BLE001, PERF203 - the module of another package may raise anything
+        except Exception as error:  # noqa: BLE001 - the module of another package may raise anything
             reason = f"{type(error).__name__}: {one_line(error)}"
             problems.append(f"the checks in {entry.value} cannot be loaded: {reason}; repair or uninstall them")
     if problems:

@@ -61,7 +61,7 @@ class ObservedMachine(NamedTuple):
     host: str
     ssh: bool
 
-    def observed_again(self) -> "ObservedMachine":
+    def observed_again(self) -> ObservedMachine:
         """Observe all clusters on the machine again, and return a copy with their new states."""
         with ThreadPool(max_workers=MAX_PARALLEL_CLUSTERS, thread_name_prefix="machine") as pool:
             states = pool.map(

@@ -15,7 +15,7 @@ def commit_of(folder: Path) -> tuple[str, bool | None]:
     command = ["git", "--no-optional-locks", "status", "--porcelain=v2", "--branch", "--untracked-files=all", "-z", "."]
     try:
         result = subprocess.run(command, cwd=folder, capture_output=True, timeout=_TIMEOUT_SECONDS, check=True)  # noqa: S603 - fixed words
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return "", None
     first, *entries = result.stdout.decode(errors="replace").split("\0")[:-1] or [""]
     commit = first.removeprefix("# branch.oid ")

@@ -74,7 +74,7 @@ def init_nornir(path: Path, warn: Callable[[str], None] = warnings.warn) -> Norn
             check_files(config.options, folder, warn)
         with change_directory(folder):
             nr = InitNornir(**_without_unwritable_log(sections))
-    except (InventoryError, UserWarning):
+    except InventoryError, UserWarning:
         raise  # These already have a clear message. A warning is raised if the program treats warnings as errors.
     except Exception as error:  # A Nornir plugin may raise anything when it starts.
         raise InventoryError(f"{path}: Nornir cannot use it: {one_line(error)}") from error

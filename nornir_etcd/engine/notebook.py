@@ -121,5 +121,5 @@ def _show_and_input(prompt: str, question: str) -> str:
     print(escape_controls(question), flush=True)  # noqa: T201 - the question
     try:
         return input(prompt)
-    except (EOFError, NotImplementedError):  # Nobody can answer, as under `jupyter execute`.
+    except EOFError, NotImplementedError:  # Nobody can answer, as under `jupyter execute`.
         return ""

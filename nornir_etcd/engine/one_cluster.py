@@ -3,7 +3,7 @@
 import logging
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
@@ -110,5 +110,5 @@ def run_and_report_errors(command: Command, cluster: Cluster, work: Callable[[],
 
 def unfinished_report(cluster: Cluster, reason: str, outcome: Outcome = Outcome.FAILED) -> ClusterReport:
     """Return the report of a cluster whose run has not started or has no result, with the reason."""
-    members = member_reports(cluster, None, changed=(), now=datetime.now(tz=timezone.utc), error=NOT_ASKED)
+    members = member_reports(cluster, None, changed=(), now=datetime.now(tz=UTC), error=NOT_ASKED)
     return ClusterReport(name=cluster.name, outcome=outcome, members=members, error=reason)

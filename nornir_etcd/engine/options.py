@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.refusal import Refusal
@@ -17,8 +17,6 @@ if TYPE_CHECKING:  # `--help` loads this module, so slow imports are only for th
     from nornir_etcd.etcd.answers import Scrape
     from nornir_etcd.plan.step import Consent
     from nornir_etcd.report.model import Report
-
-_Record = TypeVar("_Record", bound=NamedTuple)
 
 
 class Confirmations(NamedTuple):
@@ -176,6 +174,6 @@ class RunOptions(NamedTuple):
         )
 
 
-def with_fields(record: _Record, arguments: Mapping[str, Any]) -> _Record:
+def with_fields[Record: NamedTuple](record: Record, arguments: Mapping[str, Any]) -> Record:
     """Return a copy of a named tuple in which each field is replaced by the argument of the same name, if any."""
     return record._replace(**{name: arguments[name] for name in record._fields if name in arguments})

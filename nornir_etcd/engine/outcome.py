@@ -2,7 +2,7 @@
 
 from collections.abc import Generator, Iterator
 from dataclasses import replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 from nornir_etcd.apply.stops import Stop, run_to_end
 from nornir_etcd.checks import KINDS, SUBJECTS, cis, plugins, restarting, waivers
@@ -60,7 +60,7 @@ def check_and_report(command: Command, progress: ClusterProgress) -> Generator[S
     is_only_planned = progress.situation.run.dry_run and command.plans is not None
     findings = [] if is_only_planned else (yield from _final_findings(command, progress.situation))
     situation = progress.situation
-    now = datetime.now(tz=timezone.utc)
+    now = datetime.now(tz=UTC)
     cluster = situation.cluster
     observation = situation.observation
     situation.run.refused.update({name: host.refusal for name, host in observation.hosts.items() if host.refusal})
@@ -221,7 +221,7 @@ def _notes(command: Command, progress: ClusterProgress) -> Iterator[str]:
     for lines in command.notes:
         yield from lines(situation.state)
     if command.describes_backups and (backup := backup_report(situation.backups)):
-        yield from backup_lines(backup, datetime.now(tz=timezone.utc))
+        yield from backup_lines(backup, datetime.now(tz=UTC))
     yield from connection_notes(situation.observation)
     if command.checks and (skipped_codes := run.selection.left_out):
         yield f"not checked without access to the hosts ({argument('ssh', '=False')}): {', '.join(skipped_codes)}"

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Generator
 from dataclasses import replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from nornir.core import Nornir
 
@@ -59,7 +59,7 @@ def read_cluster(  # noqa: PLR0913 - the run, and how much to read
     """
     stored = store_of(cluster).read()
     observation = _observe_for_command(command, nr, cluster, run, deep=deep)
-    store = with_installed(stored, cluster_state(cluster, observation).members, datetime.now(tz=timezone.utc))
+    store = with_installed(stored, cluster_state(cluster, observation).members, datetime.now(tz=UTC))
     if store.outdated and not any(map(borrowed_files, nr.inventory.hosts.values())):
         borrow_from_hosts(nr, cluster, observation.hosts)  # The members may no longer accept this copy's certificate.
         observation = _observe_for_command(command, nr, cluster, run, deep=deep)

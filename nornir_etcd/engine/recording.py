@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from itertools import filterfalse
 
 from nornir_etcd.apply.locks.cluster import ClusterLocks
@@ -47,7 +47,7 @@ class Recording:
         settings = [f"{name}={value if name == 'etcd_version' else '...'}" for name, value in overrides]
         self.begun = Record(
             run=run.id,
-            at=datetime.now(tz=timezone.utc),
+            at=datetime.now(tz=UTC),
             cluster=self.situation.cluster.name,
             user=user,
             machine=machine,
@@ -65,7 +65,7 @@ class Recording:
         if self.begun:
             # A step that has failed may have done a part of its work.
             changed = (step for step in steps if step.changed or (step.status is StepStatus.FAILED and step.started_at))
-            fields = {"at": datetime.now(tz=timezone.utc), "changes": _hosts_by_action(changed), "outcome": outcome}
+            fields = {"at": datetime.now(tz=UTC), "changes": _hosts_by_action(changed), "outcome": outcome}
             self.locks.record(self.begun.model_copy(update=fields).line())
 
 

@@ -7,7 +7,7 @@ from concurrent.futures import Future
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import cached_property
-from typing import Any, TypeVar
+from typing import Any
 from weakref import WeakKeyDictionary
 
 from nornir.core import Nornir
@@ -17,8 +17,6 @@ from nornir.core.task import Task
 from nornir_etcd.engine.inventory import clusters_in, whole_inventory
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster
-
-_Result = TypeVar("_Result")
 
 
 class RunScope:
@@ -36,15 +34,15 @@ class RunScope:
         self._calls: Counter[tuple[Hashable, str]] = Counter()
         self._results: dict[Hashable, Future[Any]] = {}
 
-    def once(self, key: Hashable, host: str, work: Callable[[], _Result]) -> _Result:
+    def once[Result](self, key: Hashable, host: str, work: Callable[[], Result]) -> Result:
         """Call `work` for the first host that asks with this key, and give its result to the other hosts too.
 
         A user's task may run the same subtask twice, so a host's second call gets a second result.
         """
-        own: Future[_Result] = Future()
+        own: Future[Result] = Future()
         with self._lock:
             self._calls[key, host] += 1
-            shared: Future[_Result] = self._results.setdefault((key, self._calls[key, host]), own)
+            shared: Future[Result] = self._results.setdefault((key, self._calls[key, host]), own)
         if shared is own:
             try:
                 own.set_result(work())

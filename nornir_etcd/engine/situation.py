@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from functools import cached_property
 
 from nornir.core import Nornir
@@ -91,11 +91,11 @@ class Situation:
         """The function that sends the cluster's progress events."""
         return self.run.announcer(self.cluster)
 
-    def with_inputs(self, *values: object) -> "Situation":
+    def with_inputs(self, *values: object) -> Situation:
         """Return a copy with these inputs for planners and actions."""
         return replace(self, desired=self.desired.with_inputs(*values))
 
-    def expecting(self, cluster: Cluster) -> "Situation":
+    def expecting(self, cluster: Cluster) -> Situation:
         """Return a copy whose expected state is computed from another cluster, for example with another release."""
         desired = desired_state(self.nr, cluster, self.run, self.content, self.observation)
         return replace(self, given=cluster, desired=desired.with_inputs(*self.desired.inputs))
@@ -120,7 +120,7 @@ class Situation:
         if cluster.declared and store.trusted is not None and not named_ca(inventory, cluster):
             cluster = replace(cluster, ca=store.trusted_with_issuers)  # The run may have changed the trusted CAs.
         state = cluster_state(cluster, observation)
-        now = datetime.now(tz=timezone.utc)
+        now = datetime.now(tz=UTC)
         skipped_codes = frozenset(self.run.selection.left_out)
         return ClusterFacts(
             state,
@@ -221,7 +221,7 @@ def desired_state(
         cluster,
         definitions,
         run.scope,
-        datetime.now(tz=timezone.utc),
+        datetime.now(tz=UTC),
         accept_downtime=run.options.accept_downtime,
         names_version="etcd_version" in (run.options.overrides or {}),
         uneditable=uneditable,

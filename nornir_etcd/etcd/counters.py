@@ -42,7 +42,7 @@ class Counters(NamedTuple):
     snapshots_ended: float = 0
     streamed_reads: float = 0  # the calls of RangeStream (from 3.7), which etcd never logs as slow
 
-    def minus(self, earlier: "Counters") -> "Counters":
+    def minus(self, earlier: Counters) -> Counters:
         """Return how much each counter has grown."""
         return Counters(*(max(0.0, now - before) for now, before in zip(self, earlier, strict=True)))
 

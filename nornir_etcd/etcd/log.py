@@ -208,7 +208,7 @@ def zap_fields(line: str) -> dict[str, Any]:
         return {}
     try:
         fields = json.loads(line)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
     return fields if isinstance(fields, dict) else {}
 

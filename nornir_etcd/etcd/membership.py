@@ -36,7 +36,7 @@ def current_members(
     try:
         index, saved_ids = _snapshot_members(snapshot)
         changed_ids = set() if listed_ids <= saved_ids else _changed_member_ids(files_after(index), index, applied)
-    except (DecodeError, ValueError):
+    except DecodeError, ValueError:
         return _unique_by_peer_urls(listed)
     if not saved_ids <= listed_ids | changed_ids:  # A restored member of 3.4 may only be listed once it has started.
         return _unique_by_peer_urls(listed)

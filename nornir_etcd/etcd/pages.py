@@ -6,7 +6,8 @@ counts all keys up to the range's end, while writes wait for its index: half a s
 prefix with its first key. The prefix gets longer if it has many keys, and shorter if it has few.
 """
 
-from os.path import commonprefix
+from itertools import takewhile
+from operator import eq
 from string import ascii_lowercase
 from typing import NamedTuple
 
@@ -42,7 +43,7 @@ class Page(NamedTuple):
         ends = [prefix[:-1] + bytes([prefix[-1] + 1])] if prefix else []
         return min([*ends, *(boundary for boundary in _BOUNDARIES if boundary > self.key)], default=NO_END)
 
-    def next_page(self, keys: list[bytes], size: int, count: int) -> "Page | None":
+    def next_page(self, keys: list[bytes], size: int, count: int) -> Page | None:
         """Return the next page to request, given the response to this page; None if this page was the last.
 
         Args:
@@ -59,7 +60,7 @@ class Page(NamedTuple):
             key = keys[-1] + b"\0"
             depth = self.depth
             if count > MAX_RANGE_KEYS:
-                depth = max(depth + 1, len(commonprefix([keys[0], keys[-1]])))  # noqa: RUF071 - bytes, not paths
+                depth = max(depth + 1, sum(takewhile(bool, map(eq, keys[0], keys[-1], strict=False))))  # common bytes
         elif (key := self.range_end) == NO_END:
             return None
         else:

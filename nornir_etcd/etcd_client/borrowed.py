@@ -5,7 +5,7 @@ Nornir's host, and so ends with them.
 """
 
 from collections.abc import Mapping
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import NamedTuple, cast
 
 from nornir.core.configuration import Config
@@ -62,7 +62,7 @@ def borrow(
     files = {"cacert": public_file(server_ca(paths, certificates))}
     if member.tls("client") != "mutual":
         return files
-    for path in client_certificates(paths, certificates, datetime.now(tz=timezone.utc)):
+    for path in client_certificates(paths, certificates, datetime.now(tz=UTC)):
         key_path = paths.pairs[path]
         if key := first_key(read(key_path).get(key_path, b"")):
             return files | {"cert": public_file(path), "key": HostFile(host.name, key_path, key)}

@@ -9,7 +9,7 @@ import os
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar, get_args
+from typing import TYPE_CHECKING, Any, get_args
 
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
@@ -28,7 +28,6 @@ if TYPE_CHECKING:
 
     from nornir_etcd.ssh.tunnel import TunnelSocket
 
-T = TypeVar("T")
 
 LOOKAHEAD_BYTES = 4 * 1024 * 1024
 """Maximum unread bytes of a gRPC stream in memory. This is enough for 1 Gbit/s with a round trip of 30 ms."""
@@ -228,7 +227,7 @@ def usable_private_key(text: bytes) -> bytes:
     return key
 
 
-def load_pem_file(host: str, path: PemFile, load: Callable[[bytes], T]) -> T:
+def load_pem_file[T](host: str, path: PemFile, load: Callable[[bytes], T]) -> T:
     """Read a certificate or key file, convert it to PEM, and return the result of `load` for that text.
 
     Raises:

@@ -8,7 +8,7 @@ import socket
 from collections.abc import Callable, Mapping
 from contextlib import closing, suppress
 from functools import partial
-from typing import NamedTuple, TypeVar, cast
+from typing import NamedTuple, cast
 
 from nornir.core.inventory import Host
 from nornir.core.plugins.connections import ConnectionPlugin
@@ -21,8 +21,6 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.metrics_urls import metrics_address, metrics_urls
 from nornir_etcd.ssh.tunnel import Tunnel
 from nornir_etcd.unknown import Unknown
-
-T = TypeVar("T")
 
 CONNECTION_NAME = "etcd_http"
 
@@ -65,7 +63,7 @@ def known_flags(host: Host) -> Mapping[str, str]:
     return {METRICS_URLS: metrics_urls(address) if address else "", **member.settings.etcd_extra_args}
 
 
-def request_over_http(route: Route, ask: Callable[[https.HttpSession], T]) -> T:
+def request_over_http[T](route: Route, ask: Callable[[https.HttpSession], T]) -> T:
     """Call `ask` with an HTTP session to each of the member's ports in turn, and return the first result.
 
     `ask` must only read, because it may be repeated. The client port is always the last attempt, because the member's
@@ -89,14 +87,14 @@ def request_over_http(route: Route, ask: Callable[[https.HttpSession], T]) -> T:
     for attempt in [*attempts, partial(_ask_client_port, route, ask_with_host_header)]:
         try:
             return attempt()
-        except NornirEtcdError as error:  # noqa: PERF203 - each attempt is a connection
+        except NornirEtcdError as error:
             if isinstance(error, EtcdTimeout):  # A member that hangs does so on all ports.
                 raise
             errors.append(error)
     raise errors[0]
 
 
-def _ask_client_port(route: Route, ask: Callable[[https.HttpSession], T]) -> T:
+def _ask_client_port[T](route: Route, ask: Callable[[https.HttpSession], T]) -> T:
     if route.kept is not None and route.kept.session is not None and route.kept.session.is_open:
         with suppress(EtcdRefused):  # The member may have closed the connection since its last use.
             return ask(route.kept.session.with_new_deadline())
@@ -104,7 +102,7 @@ def _ask_client_port(route: Route, ask: Callable[[https.HttpSession], T]) -> T:
         return ask(session)
 
 
-def _ask_separate_port(route: Route, port: HttpPort, ask: Callable[[https.HttpSession], T], *, has_ssh: bool) -> T:
+def _ask_separate_port[T](route: Route, port: HttpPort, ask: Callable[[https.HttpSession], T], *, has_ssh: bool) -> T:
     with closing(Tunnel(route.host, route.config)) as tunnel:
         dial = partial(_dial_from_host, route, tunnel) if has_ssh else tls.dial
         with route.session(dial, port) as session:

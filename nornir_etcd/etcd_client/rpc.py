@@ -306,7 +306,7 @@ def timed_read(client: MultiEndpointEtcd3Client, *, timeout: float) -> TimedRead
         return TimedRead(time.monotonic() - start, is_denied=False)
 
 
-def snapshot(client: MultiEndpointEtcd3Client, *, timeout: float, size: int = 0) -> Generator[Any, None, None]:
+def snapshot(client: MultiEndpointEtcd3Client, *, timeout: float, size: int = 0) -> Generator[Any]:
     """Stream a snapshot of one member's database, with all applied entries, followed by its SHA-256.
 
     Data is not buffered: if the caller reads slowly, etcd waits. Close the generator to end the call early.

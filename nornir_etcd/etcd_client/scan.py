@@ -78,7 +78,7 @@ class KeyScan:
         for _ in range(MAX_ATTEMPTS):
             try:
                 return self._read(page)
-            except EtcdRefused as error:  # noqa: PERF203 - a retry
+            except EtcdRefused as error:
                 if not is_refusal(error, COMPACTED):
                     raise
                 self._find_revisions()

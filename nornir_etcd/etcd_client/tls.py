@@ -134,7 +134,7 @@ def _shake_hands(tls: SSL.Connection, plain: socket.socket, deadline: float) -> 
     while True:
         try:
             return tls.do_handshake()
-        except (SSL.WantReadError, SSL.WantWriteError) as wait:  # noqa: PERF203 - this is how OpenSSL waits
+        except (SSL.WantReadError, SSL.WantWriteError) as wait:
             poller.register(plain, select.POLLIN if isinstance(wait, SSL.WantReadError) else select.POLLOUT)
             if (seconds := deadline - time.monotonic()) <= 0 or not poller.poll(1000 * seconds):
                 raise TimeoutError from None

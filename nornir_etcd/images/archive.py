@@ -141,7 +141,7 @@ class _ImageArchiveReader:
             raise self.error(description, "none: the archive is incomplete")
         return self._files[name]
 
-    def _read_document(self, kind: type[documents.Kind], name: str, digest: str = "") -> tuple[bytes, documents.Kind]:
+    def _read_document[Kind](self, kind: type[Kind], name: str, digest: str = "") -> tuple[bytes, Kind]:
         """Read a JSON document from the archive, check its digest if given, and return it as bytes and parsed."""
         blob = self._file(name, name)
         if blob.size > MAX_DOCUMENT_BYTES:

@@ -4,7 +4,7 @@ OCI image format: https://github.com/opencontainers/image-spec/blob/v1.1.0/spec.
 manifest.json is the format of `docker save`: https://github.com/moby/moby/blob/v27.0.0/image/tarexport/tarexport.go
 """
 
-from typing import Annotated, Any, Literal, TypeVar
+from typing import Annotated, Any, Literal
 
 from pydantic import AliasPath, BaseModel, ConfigDict, Field, RootModel, TypeAdapter, ValidationError
 from pydantic.alias_generators import to_camel, to_pascal
@@ -77,10 +77,7 @@ class IndexOrManifest(RootModel[Annotated[Index | ImageManifest, Field(union_mod
     """A document that is either an index or a manifest. Its fields decide, because `mediaType` is optional."""
 
 
-Kind = TypeVar("Kind")
-
-
-def load_document(kind: type[Kind], raw: bytes) -> Kind:
+def load_document[Kind](kind: type[Kind], raw: bytes) -> Kind:
     """Parse and validate JSON as a document of the given type.
 
     Raises:

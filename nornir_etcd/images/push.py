@@ -96,7 +96,7 @@ class _BlobUpload:
                 answer = self.registry.ask("HEAD", f"/v2/{self.repository}/blobs/{self.blob.digest}")
                 if not answer.is_redirect and answer.require_status(200, 404).status == 404:  # noqa: PLR2004 - HTTP's own
                     self._send()
-            except Interrupted:  # noqa: PERF203 - a retry
+            except Interrupted:
                 self.failures += 1
                 if self.failures >= MAX_INTERRUPTIONS:
                     raise

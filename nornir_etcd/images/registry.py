@@ -88,7 +88,7 @@ class RegistryAnswer(NamedTuple):
         try:
             errors = json.loads(self.body)["errors"]
             lines = [f"{error.get('code', '')} {error.get('message', '')}".strip() for error in errors]
-        except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+        except ValueError, LookupError, TypeError, AttributeError, RecursionError:
             return self.body_excerpt
         return "; ".join(lines)[:200] or "no reason"
 
@@ -165,7 +165,7 @@ class Registry:
         answer = self.ask("GET", "/v2/")
         try:
             json.loads(answer.body or b"{}")
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             raise _unexpected_response_error(answer.url, "the API of a registry", answer.body_excerpt) from None
         answer.require_status(200)
 
@@ -221,7 +221,7 @@ class Registry:
             content = body() if callable(body) else body or None
             try:
                 connection.request(method, target, content, {**headers, "User-Agent": "nornir-etcd"})
-            except (BrokenPipeError, ConnectionResetError):
+            except BrokenPipeError, ConnectionResetError:
                 if connection.sock is None:
                     raise
                 is_sent = False  # the server may have answered before it has read the whole body
@@ -305,7 +305,7 @@ class Registry:
         try:
             content = json.loads(answer.body)
             return str(content.get("token") or content["access_token"])
-        except (ValueError, KeyError, AttributeError, RecursionError):
+        except ValueError, KeyError, AttributeError, RecursionError:
             actual = f"status {answer.status}: {answer.body_excerpt}"
             raise ImageError(realm.geturl(), expected="a token", found=actual, remedy="check its log") from None
 

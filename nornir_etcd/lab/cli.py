@@ -4,7 +4,7 @@ import os
 import signal
 import time
 from pathlib import Path
-from typing import Annotated, Any, NoReturn, Optional
+from typing import Annotated, Any, NoReturn
 
 import typer
 from typer.core import TyperGroup
@@ -44,7 +44,7 @@ def _exit_interrupted(*_: object) -> NoReturn:
 
 app = typer.Typer(
     cls=_LabCommands,
-    help="Create test hosts on this machine (requires root).",
+    description="Create test hosts on this machine (requires root).",
     no_args_is_help=True,
     add_completion=False,
     rich_markup_mode=None,
@@ -52,47 +52,57 @@ app = typer.Typer(
 )
 
 TOOLS = ", ".join(clusters.KINDS)
-NameOption = Annotated[str, typer.Option("--name", help="Name of the lab. Several labs can run at once.")]
+NameOption = Annotated[str, typer.Option("--name", description="Name of the lab. Several labs can run at once.")]
 
 
 @app.command()
 def up(  # noqa: PLR0913, PLR0917 - one parameter for each option
     name: NameOption = "lab",
-    hosts: Annotated[int, typer.Option(help="Number of hosts.")] = 3,
+    hosts: Annotated[int, typer.Option(description="Number of hosts.")] = 3,
     delay: Annotated[
-        str, typer.Option(help="Seconds until a kubelet reacts to a changed manifest. A range such as 7-17 varies it.")
+        str,
+        typer.Option(
+            description="Seconds until a kubelet reacts to a changed manifest. A range such as 7-17 varies it."
+        ),
     ] = "0.2",
-    preload: Annotated[bool, typer.Option("--preload", help="Pull all etcd images on all hosts.")] = False,
+    preload: Annotated[bool, typer.Option("--preload", description="Pull all etcd images on all hosts.")] = False,
     docker: Annotated[
-        int, typer.Option(help="Use Docker instead of containerd on this many hosts, starting with the last.")
+        int, typer.Option(description="Use Docker instead of containerd on this many hosts, starting with the last.")
     ] = 0,
-    systemd: Annotated[bool, typer.Option("--systemd", help="Run systemd on the hosts, as on real ones.")] = False,
+    systemd: Annotated[
+        bool, typer.Option("--systemd", description="Run systemd on the hosts, as on real ones.")
+    ] = False,
     tool: Annotated[
-        str, typer.Option("--as", metavar="TOOL", help=f"Build an etcd cluster as another tool does: {TOOLS}.")
+        str, typer.Option("--as", metavar="TOOL", description=f"Build an etcd cluster as another tool does: {TOOLS}.")
     ] = "",
     version: Annotated[
-        str, typer.Option("--etcd-version", metavar="TAG", help="Version of etcd for --as and --kubernetes.")
+        str, typer.Option("--etcd-version", metavar="TAG", description="Version of etcd for --as and --kubernetes.")
     ] = clusters.DEFAULT_VERSION,
-    keep: Annotated[bool, typer.Option("--keep", help="Keep the lab if it is already running.")] = False,
+    keep: Annotated[bool, typer.Option("--keep", description="Keep the lab if it is already running.")] = False,
     inventory: Annotated[
-        Optional[Path],  # noqa: UP045 - Typer reads it at run time, on Python 3.10 too
-        typer.Option(metavar="DIR", help="Write config.yaml and an inventory of the hosts to this directory."),
+        Path | None,
+        typer.Option(metavar="DIR", description="Write config.yaml and an inventory of the hosts to this directory."),
     ] = None,
     kubernetes: Annotated[
-        bool, typer.Option("--kubernetes", help="Build a real control plane with kubeadm. It takes about two minutes.")
+        bool,
+        typer.Option(
+            "--kubernetes", description="Build a real control plane with kubeadm. It takes about two minutes."
+        ),
     ] = False,
     kubernetes_from: Annotated[
-        Optional[Path],  # noqa: UP045
+        Path | None,
         typer.Option(
             metavar="DIR",
             envvar=programs.FOLDER_VARIABLE,
-            help="Folder with the programs for --kubernetes. Without it, micromamba or conda installs them.",
+            description="Folder with the programs for --kubernetes. Without it, micromamba or conda installs them.",
         ),
     ] = None,
     etcd_archives: Annotated[
-        Optional[Path],  # noqa: UP045
+        Path | None,
         typer.Option(
-            metavar="DIR", envvar=archives.FOLDER_VARIABLE, help="Add the releases of etcd's archives in this folder."
+            metavar="DIR",
+            envvar=archives.FOLDER_VARIABLE,
+            description="Add the releases of etcd's archives in this folder.",
         ),
     ] = None,
 ) -> None:
@@ -139,7 +149,7 @@ def _check_options(tool: str, *, kubernetes: bool, keep: bool) -> None:
 @app.command()
 def down(
     name: NameOption = "lab",
-    every: Annotated[bool, typer.Option("--all", help="Remove every lab on this machine.")] = False,
+    every: Annotated[bool, typer.Option("--all", description="Remove every lab on this machine.")] = False,
 ) -> None:
     """Remove a lab and everything that belongs to it."""
     for lab_name in lab_names() if every else [name]:
@@ -148,7 +158,7 @@ def down(
 
 
 @app.command("status")
-def show_labs(name: Annotated[str, typer.Option(help="Show only this lab.")] = "") -> None:
+def show_labs(name: Annotated[str, typer.Option(description="Show only this lab.")] = "") -> None:
     """Show the labs on this machine and their hosts."""
     for lab_name in lab_names():
         if name in {"", lab_name}:
@@ -191,8 +201,10 @@ def _build_control_plane(lab: Lab, version: str) -> None:
 
 @app.command(context_settings={"allow_interspersed_args": False})
 def ssh(
-    node: Annotated[str, typer.Argument(help="Name of the host, such as node-1.")],
-    command: Annotated[list[str] | None, typer.Argument(help="Command to run. Without it, a shell opens.")] = None,
+    node: Annotated[str, typer.Argument(description="Name of the host, such as node-1.")],
+    command: Annotated[
+        list[str] | None, typer.Argument(description="Command to run. Without it, a shell opens.")
+    ] = None,
     name: NameOption = "lab",
 ) -> None:
     """Log in to a host, or run a command there as ssh does."""

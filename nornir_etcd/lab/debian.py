@@ -109,7 +109,7 @@ def valid_build(directory: Path) -> DebianBuild | None:
             tools = sorted((directory / "bin").iterdir())
             missing = listed.get("missing", {})
             return DebianBuild(listed["tags"], directory / "registry", tools, directory / "cfssl/cfssl", missing)
-    except (OSError, ValueError, KeyError):
+    except OSError, ValueError, KeyError:
         pass
     return None
 
@@ -130,7 +130,7 @@ def _build_from_packages(directory: Path) -> None:
     for suite in FURTHER_SUITES:
         try:
             further_root, further_tag = _unpack_packages(suite, uri, directory / suite, [*ETCD_PACKAGES])
-        except LabError as error:  # noqa: PERF203 - each suite may fail by itself
+        except LabError as error:
             missing[suite] = str(error).removeprefix("lab: ")
         else:
             roots.setdefault(further_tag, further_root)

@@ -158,7 +158,7 @@ class Node:
         for _ in attempts(READY_SECONDS):
             try:
                 self._probe_services()
-            except (OSError, RuntimeCallError, LabError) as error:  # noqa: PERF203 - a retry
+            except (OSError, RuntimeCallError, LabError) as error:
                 # The init cannot be found while it becomes systemd: for that moment, its environment is empty.
                 problem = error
             else:

@@ -9,7 +9,7 @@ import hashlib
 import json
 import re
 from contextlib import suppress
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Literal, NamedTuple
 
 from pydantic import AwareDatetime, BaseModel, ConfigDict, Field, field_validator
@@ -62,7 +62,7 @@ class Backup(NamedTuple):
     @property
     def id(self) -> str:
         """The backup's name on the command line and in reports, such as 20260102T030405Z."""
-        return self.time.astimezone(timezone.utc).strftime(_ID_FORMAT)
+        return self.time.astimezone(UTC).strftime(_ID_FORMAT)
 
     @property
     def manifest(self) -> str:
@@ -94,7 +94,7 @@ class Backup(NamedTuple):
         backup_id = name.partition(".")[0]
         with suppress(ValueError):
             if re.fullmatch(_ID_PATTERN, backup_id):
-                return cls(cluster, datetime.strptime(backup_id, _ID_FORMAT).replace(tzinfo=timezone.utc))
+                return cls(cluster, datetime.strptime(backup_id, _ID_FORMAT).replace(tzinfo=UTC))
         return None
 
 

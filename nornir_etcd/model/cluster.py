@@ -4,7 +4,6 @@ from collections import defaultdict
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import starmap
-from typing import TypeVar
 
 from nornir_etcd.deployment.modes import DeployMode, deploy_mode_of
 from nornir_etcd.etcd.transport import MODES_WITH_CERT_FILES, Port, Tls, scheme_of
@@ -61,8 +60,6 @@ see https://etcd.io/docs/v3.5/tuning/.
 
 _DEFAULT_SOURCES = {"cfssl_dir": "generate_certs_dir"}
 """The variable from which another takes its default. If both differ between members, only the source is reported."""
-
-_Value = TypeVar("_Value", bound=Hashable)
 
 
 def quorum(voters: int) -> int:
@@ -258,9 +255,9 @@ def _cluster_of(name: str, hosts: Sequence[Member]) -> Cluster:
     return Cluster(name, tuple(members), is_retiring=True)
 
 
-def _hosts_by_value(values: Mapping[str, _Value]) -> dict[_Value, list[str]]:
+def _hosts_by_value[Value: Hashable](values: Mapping[str, Value]) -> dict[Value, list[str]]:
     """Invert a mapping from host name to value: return the names of the hosts that have each value."""
-    hosts: dict[_Value, list[str]] = defaultdict(list)
+    hosts: dict[Value, list[str]] = defaultdict(list)
     for name, value in values.items():
         hosts[value].append(name)
     return hosts

@@ -1,12 +1,10 @@
 """The description of a problem, before it is known whether it becomes a finding, a note or a refusal."""
 
 from dataclasses import dataclass, field, replace
-from typing import TypeVar
+from typing import Self
 
 from nornir_etcd.exceptions import problem_line
 from nornir_etcd.model.refusal import Refusal
-
-_Fault = TypeVar("_Fault", bound="Fault")
 
 
 @dataclass(frozen=True)
@@ -23,7 +21,7 @@ class Fault:
         """The description of the problem, without the remedy."""
         return problem_line("", self.problem, self.expected, self.found, "")
 
-    def within(self: _Fault, context: str) -> _Fault:  # noqa: PYI019 - Python 3.10 has no Self
+    def within(self, context: str) -> Self:
         """Return a copy whose problem is prefixed with `context`, such as a path or the action that is not taken."""
         return replace(self, problem=": ".join(filter(None, (context, self.problem))))
 

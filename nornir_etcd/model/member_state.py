@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import TypeVar
 
 from nornir_etcd.deployment.files.pod import Mount
 from nornir_etcd.deployment.files.service import release_of
@@ -404,10 +403,7 @@ class MemberState(Member):
         return has_ended or self.is_overdue or bool(self.other_release)
 
 
-_M = TypeVar("_M", bound=Member)
-
-
-def in_other_deploy_mode(member: _M) -> _M:
+def in_other_deploy_mode[M: Member](member: M) -> M:
     """Return a copy of a member with the other deploy mode: a service instead of a static Pod, or the reverse."""
     return replace(
         member, settings=member.settings.model_copy(update={"etcd_deploy_mode": member.deploy_mode.other_mode})

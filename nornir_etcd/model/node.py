@@ -5,9 +5,7 @@ The parsers take objects of the Kubernetes API. They keep nothing of a Pod's con
 
 import json
 from collections.abc import Callable, Mapping
-from typing import Any, NamedTuple, TypeVar
-
-_Parsed = TypeVar("_Parsed")
+from typing import Any, NamedTuple
 
 CORDON_ANNOTATION = "nornir-etcd/cordoned-by"
 """The annotation that names the runbook which has cordoned a node. One request writes it and the cordon."""
@@ -91,7 +89,7 @@ class DisruptionBudget(NamedTuple):
         return all(requirement.matches(pod.labels) for requirement in self.selector)
 
 
-def parse_answer(text: str, parse: Callable[[Any], _Parsed]) -> _Parsed:
+def parse_answer[Parsed](text: str, parse: Callable[[Any], Parsed]) -> Parsed:
     """Read JSON with one of this module's parsers.
 
     Raises:

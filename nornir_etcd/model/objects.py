@@ -45,7 +45,7 @@ class ObjectId(NamedTuple):
         return self.resource.partition(".")[2] not in {"", *_GROUPS_IN_KEYS}
 
     @property
-    def prerequisites(self) -> tuple["ObjectId", ...]:
+    def prerequisites(self) -> tuple[ObjectId, ...]:
         """The objects that must exist before this one: its CustomResourceDefinition and its Namespace, if any."""
         definition = [ObjectId(DEFINITIONS, "", self.resource)] if self.is_custom else []
         namespace = [ObjectId(NAMESPACES, "", self.namespace)] if self.namespace else []
@@ -176,7 +176,7 @@ class Catalogue(NamedTuple):
                 return ObjectId(resource.name, namespace if resource.is_namespaced else "", str(reference.get("name")))
         return None
 
-    def with_definitions(self, definitions: Iterable[Body]) -> "Catalogue":
+    def with_definitions(self, definitions: Iterable[Body]) -> Catalogue:
         """Return a copy that also has the resources of these CustomResourceDefinitions."""
         return Catalogue((*self.resources, *map(resource_of_crd, definitions)))
 

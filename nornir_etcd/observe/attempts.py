@@ -52,7 +52,7 @@ def _connect_without_certificate(tunnel: Tunnel, member: Member, number: int) ->
     """Connect without a certificate. Return `closed` if the port requires one, or None if that is unclear."""
     try:
         channel = tunnel.channel(member.address, number, PROBE_SECONDS)
-    except (NornirEtcdError, OSError):
+    except NornirEtcdError, OSError:
         return None
     seconds = member.settings.etcd_timeout
     try:

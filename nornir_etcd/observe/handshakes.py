@@ -84,7 +84,7 @@ def _load_identity(cluster: Cluster, member: Member) -> _Identity | None:
         context = context_with_certificate(
             pair.certificate, pair.key
         )  # Other checks verify the certificates that members serve.
-    except (OSError, PkiError, SSL.Error):  # A controller that is only used for verification has no keys.
+    except OSError, PkiError, SSL.Error:  # A controller that is only used for verification has no keys.
         return None
     return _Identity(pair.certificate, context)
 
@@ -93,7 +93,7 @@ def _try_handshake(tunnel: Tunnel, context: SSL.Context, peer: Member, dial_seco
     """Return why a peer rejects the certificate: empty if it does not, and None if it cannot be reached."""
     try:
         channel = tunnel.channel(peer.address, peer.peer_port or 0, dial_seconds)
-    except (NornirEtcdError, OSError):
+    except NornirEtcdError, OSError:
         return None
     rejection = f"{peer.name} does not accept its certificate"
     try:

@@ -162,5 +162,5 @@ def _parse_member_list(answer: Maybe[HttpAnswer]) -> Maybe[list[MemberInfo]]:
             )
             for entry in json.loads(answer.body)[:MAX_MEMBERS]
         ]
-    except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
+    except ValueError, TypeError, KeyError, AttributeError, RecursionError:
         return Unknown(f"/members: expected a member list, found HTTP {answer.status}")

@@ -69,7 +69,7 @@ def _find_key(session: HttpSession) -> Maybe[bool]:
             if not all(node.get("dir") for node in nodes):
                 return True
             pending += [f"/{node['key'].lstrip('/')}" for node in nodes]
-        except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
+        except ValueError, KeyError, TypeError, AttributeError, RecursionError:
             return Unknown("/v2/keys: the answer is not a list of keys")
         if not pending:
             return False

@@ -4,7 +4,7 @@ import ipaddress
 from collections.abc import Collection, Sequence
 from datetime import datetime, timedelta
 from functools import lru_cache
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
@@ -14,8 +14,6 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki import keys
-
-Extension = TypeVar("Extension", bound=x509.ExtensionType)
 
 USAGES = {"serverAuth": ExtendedKeyUsageOID.SERVER_AUTH, "clientAuth": ExtendedKeyUsageOID.CLIENT_AUTH}
 """The extended key usages that etcd needs, by their names in RFC 5280, 4.2.1.12."""
@@ -235,12 +233,12 @@ def is_issued_by(certificate: x509.Certificate, issuer: x509.Certificate) -> boo
     """Return whether `issuer` issued a certificate, by checking the issuer's name and the signature."""
     try:
         certificate.verify_directly_issued_by(issuer)
-    except (ValueError, TypeError, InvalidSignature, UnsupportedAlgorithm):
+    except ValueError, TypeError, InvalidSignature, UnsupportedAlgorithm:
         return False
     return True
 
 
-def extension(certificate: x509.Certificate, kind: type[Extension]) -> Extension | None:
+def extension[Extension: x509.ExtensionType](certificate: x509.Certificate, kind: type[Extension]) -> Extension | None:
     """Return the value of an extension; None if the certificate does not have it.
 
     Raises:

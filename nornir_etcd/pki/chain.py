@@ -111,7 +111,7 @@ def _unsupported_curve(certificate: x509.Certificate) -> str:
     """Return a phrase that names the curve of a certificate's key if Go does not support it; otherwise empty."""
     try:
         key = certificate.public_key()
-    except (UnsupportedAlgorithm, ValueError):
+    except UnsupportedAlgorithm, ValueError:
         return ""
     if not isinstance(key, ec.EllipticCurvePublicKey) or isinstance(key.curve, _CURVES):
         return ""
@@ -124,7 +124,7 @@ def _unsupported_name(certificate: x509.Certificate) -> str:
         extensions = certificate.extensions
     except x509.DuplicateExtension:
         return "an extension twice"
-    except (ValueError, x509.UnsupportedGeneralNameType):
+    except ValueError, x509.UnsupportedGeneralNameType:
         return ""  # Go parses fewer extensions than cryptography, and accepts empty ones
     for value in [part.value for part in extensions]:
         names: Iterable[x509.GeneralName] = ()
@@ -223,7 +223,7 @@ def _allows_intermediates(issuer: x509.Certificate, intermediates: int) -> bool:
 def _constraints(certificate: x509.Certificate) -> x509.BasicConstraints:
     try:
         constraints = extension(certificate, x509.BasicConstraints)
-    except (x509.DuplicateExtension, x509.UnsupportedGeneralNameType, ValueError):
+    except x509.DuplicateExtension, x509.UnsupportedGeneralNameType, ValueError:
         return x509.BasicConstraints(ca=False, path_length=None)
     # Before X.509 version 3, there were no extensions. Go and OpenSSL accept a version 1 certificate as a CA only if it
     # is a root.

@@ -50,7 +50,7 @@ class LeafRequest(NamedTuple):
     days: int = LEAF_DAYS
     key_type: keys.KeyType = "ecdsa-p256"
 
-    def with_names(self, names: Iterable[str]) -> "LeafRequest":
+    def with_names(self, names: Iterable[str]) -> LeafRequest:
         """Return a copy with these subject alternative names.
 
         Raises:

@@ -58,7 +58,7 @@ def load_shared_file(text: str, path: Path) -> SharedFile:
     try:
         shared = SharedFile.model_validate_json(text)
         shared.content(path)
-    except (ValidationError, PkiError):
+    except ValidationError, PkiError:
         remedy = "restore it from Git; after a merge conflict, keep either side; if a newer release wrote it, use that"
         raise PkiError(str(path), expected="shared CAs in format 1", remedy=remedy) from None
     return shared

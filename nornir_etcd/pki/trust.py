@@ -86,7 +86,7 @@ def load_trust(text: bytes, where: str) -> Trust:
         is_valid = all(isinstance(name, str) and re.fullmatch(CA_NAME, name) for name in (signer, *trusted))
         if is_valid and 1 <= len(set(trusted)) == len(trusted) <= MAX_TRUSTED and signer in trusted:
             return Trust(signer, tuple(trusted))
-    except (ValueError, TypeError, KeyError, RecursionError):
+    except ValueError, TypeError, KeyError, RecursionError:
         pass
     raise PkiError(
         f"{where} is damaged: it does not state which CA signs and which ones are trusted",

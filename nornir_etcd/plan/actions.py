@@ -5,8 +5,8 @@ An action's function in apply/actions/ says what it does, needs and proves, and 
 
 from __future__ import annotations
 
-from enum import Enum
-from typing import Literal
+from enum import StrEnum
+from typing import Literal, Self
 
 Touches = Literal["controller", "etcd", "membership", "nothing", "image", "files", "manifest", "data", "running"]
 """The kind of thing that an action changes.
@@ -47,7 +47,7 @@ for a confirmation instead of asking the gate.
 """
 
 
-class Action(str, Enum):
+class Action(StrEnum):
     """The action of a step: its name in plans and reports, what it changes, and its effect on a member.
 
     Actions on the controller are listed in the order in which they run.
@@ -58,7 +58,7 @@ class Action(str, Enum):
     changes: bool
     """Whether the action changes a host, etcd or the controller's files. Waits, backups and rehearsals do not."""
 
-    def __new__(cls, name: str, touches: Touches, effect: Effect, mark: Literal["", "only copies"] = "") -> Action:  # noqa: PYI034 - Self needs Python 3.11
+    def __new__(cls, name: str, touches: Touches, effect: Effect, mark: Literal["", "only copies"] = "") -> Self:
         """Create an enum member whose value is the name, with the rest of its row as attributes."""
         action = str.__new__(cls, name)
         action._value_ = name

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from datetime import datetime
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from nornir_etcd.model.cluster import Cluster
     from nornir_etcd.model.fault import Fault
     from nornir_etcd.settings import Settings
-
-_Input = TypeVar("_Input")
 
 
 class Renewal(NamedTuple):
@@ -63,11 +61,11 @@ class DesiredState(NamedTuple):
     uneditable: Mapping[str, Fault] = {}
     inputs: tuple[object, ...] = ()
 
-    def find(self, kind: type[_Input]) -> _Input | None:
+    def find[Input](self, kind: type[Input]) -> Input | None:
         """Return the input of this type; None if the command has none."""
         return next((value for value in self.inputs if isinstance(value, kind)), None)
 
-    def get(self, kind: type[_Input], *, default: _Input | None = None) -> _Input:
+    def get[Input](self, kind: type[Input], *, default: Input | None = None) -> Input:
         """Return the input of this type. Pass `default` if the input is optional.
 
         Raises:

@@ -82,7 +82,7 @@ class Plan(NamedTuple):
     final: bool = False  # whether the refusal is a root cause, so that the hosts are not checked further
     lasting: tuple[tuple[Step, str], ...] = ()  # notes about what a step leaves behind: see `noting`
 
-    def noting(self, causes: Sequence[Step], notes: Iterable[str]) -> "Plan":
+    def noting(self, causes: Sequence[Step], notes: Iterable[str]) -> Plan:
         """Return a copy with added notes, which stay in the report once any step in `causes` is done.
 
         Ordinary notes are dropped when a run plans again: it only reports the notes of its last plan.

@@ -4,14 +4,12 @@ import re
 import shlex
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from nornir_etcd.report.commands import ARGUMENTS
 from nornir_etcd.report.model import ClusterReport, Finding, ObjectReport, Report, StepReport
 from nornir_etcd.report.part import Part
 from nornir_etcd.report.refusal import RefusalReport
-
-_Part = TypeVar("_Part", bound=Part)
 
 COMMAND = rf"`nornir-etcd (?!adopt|checks){ARGUMENTS}(?=`)"
 """The pattern for a suggested command that reads a workspace, up to its closing backtick."""
@@ -36,7 +34,7 @@ def with_config(report: Report, config: Path) -> Report:
     return with_options(report, COMMAND, ["--config", str(config)])
 
 
-def with_options(part: _Part, pattern: str, options: Sequence[str]) -> _Part:
+def with_options[PartT: Part](part: PartT, pattern: str, options: Sequence[str]) -> PartT:
     """Return a copy of a report or part of one, with options appended to each command that matches `pattern`."""
     names = next(names for kind, names in FIELDS_WITH_COMMANDS.items() if isinstance(part, kind))
     return part.model_copy(update={name: _append_options(getattr(part, name), pattern, options) for name in names})

@@ -6,7 +6,7 @@ import warnings
 from collections.abc import Callable, Iterator
 from functools import reduce
 from operator import getitem
-from typing import Any, TypeVar
+from typing import Any
 
 from pydantic import BaseModel, ValidationError
 
@@ -24,7 +24,6 @@ MAX_DEPTH = 100
 _JSON_START = r"""(?:\{\s*(?:["}]|\Z)|\[\s*[\[\]{])"""
 """The pattern for the start of a JSON object or a list of objects. It does not match log lines like `[INFO] ...`."""
 _TOO_DEEP = f"no JSON within the limit of {MAX_DEPTH} levels of nesting"
-_Model = TypeVar("_Model", Report, ClusterReport)
 
 
 def from_json(text: str, warn: Callable[[str], None] = warnings.warn) -> Report:
@@ -152,7 +151,7 @@ def _parse_report(document: dict[str, Any]) -> Report:
     return _validate(Report, {key: value for key, value in document.items() if key not in DERIVED_FIELDS})
 
 
-def _validate(model: type[_Model], document: Any, *place: str | int) -> _Model:
+def _validate[Model: (Report, ClusterReport)](model: type[Model], document: Any, *place: str | int) -> Model:
     """Validate a report or a cluster's report, and drop unknown fields, which later releases may have added.
 
     The models themselves reject unknown fields, to catch misspelled names. `place` is the path of the document within

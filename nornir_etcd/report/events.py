@@ -5,7 +5,7 @@ import logging
 import os
 from collections.abc import Callable
 from dataclasses import asdict, dataclass, field
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Literal, NamedTuple
 
@@ -34,7 +34,7 @@ Boundary = Literal[
 
 
 def _now() -> str:
-    return datetime.now(tz=timezone.utc).isoformat(timespec="milliseconds")
+    return datetime.now(tz=UTC).isoformat(timespec="milliseconds")
 
 
 @dataclass(frozen=True)
@@ -80,7 +80,7 @@ def broadcast_to(*listeners: Events | None) -> Events:
         for listener in filter(None, listeners):
             try:
                 listener(event)
-            except OSError as error:  # noqa: PERF203 - a listener whose terminal has closed must not end a step
+            except OSError as error:
                 logger.warning("events: %s; lost: %s", error.strerror or error, event.event)
 
     return events

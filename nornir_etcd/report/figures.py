@@ -1,6 +1,6 @@
 """Formats numbers for readers: bytes, seconds, days, times."""
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 MINUTE = 60
 HOUR = 3600
@@ -66,7 +66,7 @@ def days_until(end: datetime, now: datetime) -> int:
 
 def epoch(when: datetime) -> float:
     """Return a time as seconds since 1970. Without a time zone, as in JSON from other tools, it counts as UTC."""
-    return (when if when.tzinfo else when.replace(tzinfo=timezone.utc)).timestamp()
+    return (when if when.tzinfo else when.replace(tzinfo=UTC)).timestamp()
 
 
 def moment(when: datetime) -> str:

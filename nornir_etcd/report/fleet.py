@@ -2,7 +2,6 @@
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from typing import TypeVar
 
 from nornir_etcd.report.data.cluster import ClusterData
 from nornir_etcd.report.data.finding import Severity
@@ -16,16 +15,15 @@ MAX_FULL_REPORTS = 20
 """The most clusters that are all printed in detail. A larger report details only those that need attention."""
 MAX_WORST_CLUSTERS = 5
 """The most clusters with problems that the progress display names during a run."""
-_Cluster = TypeVar("_Cluster", bound=ClusterData)
 
 
-def without_ok_findings(cluster: _Cluster) -> _Cluster:
+def without_ok_findings[Cluster: ClusterData](cluster: Cluster) -> Cluster:
     """Return a copy of a cluster's report in which the findings that are ok are replaced by their number."""
     findings = [finding for finding in cluster.findings if finding.severity is not Severity.OK]
     return cluster.model_copy(update={"findings": findings, "omitted_ok": cluster.count(Severity.OK)})
 
 
-def shorten_report(cluster: _Cluster) -> _Cluster:
+def shorten_report[Cluster: ClusterData](cluster: Cluster) -> Cluster:
     """Return a shortened copy of a cluster's report, with its problems and steps. It takes a tenth of the memory."""
     members = [member.model_copy(update={"certificates": [], "disk_counters": None}) for member in cluster.members]
     plan = [

@@ -1,12 +1,11 @@
 """Computes how much the keys in a database have grown since an earlier report."""
 
 from collections.abc import Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from nornir_etcd.report.model import ClusterReport, Report
 from nornir_etcd.report.usage.model import OTHER, ResourceUsage, Share, UsageReport
 
-_Share = TypeVar("_Share", bound=Share)
 _NOTHING: dict[str, Any] = {"key_count": 0, "size": 0, "former_revisions": 0, "former_size": 0}
 
 
@@ -63,7 +62,7 @@ def _usage_with_growth(usage: UsageReport, before: UsageReport) -> UsageReport:
     return usage.model_copy(update={**grown, **lists, "since": before.taken_at})
 
 
-def _shares_with_growth(shares: Sequence[_Share], before: Sequence[Share]) -> list[_Share]:
+def _shares_with_growth[ShareT: Share](shares: Sequence[ShareT], before: Sequence[Share]) -> list[ShareT]:
     """Return the shares with their growth since the earlier shares of the same names.
 
     A share that the earlier report does not list counts as new. But if that report has an entry "(other)", the share
@@ -76,7 +75,7 @@ def _shares_with_growth(shares: Sequence[_Share], before: Sequence[Share]) -> li
     ]
 
 
-def _share_with_growth(share: _Share, before: Share | None) -> _Share:
+def _share_with_growth[ShareT: Share](share: ShareT, before: Share | None) -> ShareT:
     if before is None:
         return share
     return share.model_copy(

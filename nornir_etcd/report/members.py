@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Iterator, Mapping
 from datetime import datetime
-from typing import Any, TypeVar
+from typing import Any
 
 from nornir_etcd.etcd.answers import MemberStatus, Metrics
 from nornir_etcd.exceptions import PkiError
@@ -17,8 +17,6 @@ from nornir_etcd.report.disk_counters import disk_counters
 from nornir_etcd.report.model import CertificateReport, MemberReport
 from nornir_etcd.report.usage.clients import member_usage
 from nornir_etcd.unknown import Maybe, Unknown
-
-T = TypeVar("T")
 
 
 def member_reports(
@@ -113,7 +111,7 @@ def _is_deployed(member: MemberState, state: ClusterState) -> bool | None:
     return False if is_empty and is_silent and is_new else None
 
 
-def _known_or_none(value: Maybe[T]) -> T | None:
+def _known_or_none[T](value: Maybe[T]) -> T | None:
     return None if isinstance(value, Unknown) else value
 
 

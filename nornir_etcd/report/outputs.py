@@ -5,7 +5,7 @@ import os
 from collections.abc import Callable, Iterator, Sequence
 from importlib.metadata import EntryPoint, entry_points
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument, one_line
 from nornir_etcd.report.data.run import ReportData
@@ -14,8 +14,6 @@ from nornir_etcd.report.junit import to_junit
 from nornir_etcd.util import textfile
 
 logger = logging.getLogger(__name__)
-_Report = TypeVar("_Report", bound=ReportData)
-"""The report type of a user's format. That is `Report`, which cannot be named here: it imports this module."""
 
 
 def _markdown(report: ReportData) -> str:
@@ -56,14 +54,14 @@ PROM_MODE = 0o644
 """The mode of .prom files. The node exporter runs as another user, and must read them whatever the umask is."""
 
 
-def output(suffix: str) -> Callable[[Callable[[_Report], str]], Callable[[_Report], str]]:
+def output[Report: ReportData](suffix: str) -> Callable[[Callable[[Report], str]], Callable[[Report], str]]:
     """Declare a function that returns a report as text, for files with this suffix.
 
     Args:
         suffix: such as `.csv`.
     """
 
-    def declare(render: Callable[[_Report], str]) -> Callable[[_Report], str]:
+    def declare(render: Callable[[Report], str]) -> Callable[[Report], str]:
         RENDERERS[suffix.lower()] = render
         return render
 

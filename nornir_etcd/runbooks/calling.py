@@ -4,7 +4,7 @@ from collections.abc import Callable, Collection, Mapping
 from functools import wraps
 from importlib import import_module
 from inspect import cleandoc, signature
-from typing import TYPE_CHECKING, Any, ParamSpec, get_args
+from typing import TYPE_CHECKING, Any, get_args
 
 from nornir_etcd.engine.options import RunOptions, with_fields
 from nornir_etcd.exceptions import InventoryError
@@ -22,12 +22,11 @@ _RESULT = """Returns:
 Raises:
     InventoryError: with every problem in the inventory.
 """
-_Arguments = ParamSpec("_Arguments")
 
 
-def builtin_command(
+def builtin_command[**Arguments](
     name: str, *, extra_options: Collection[str] = (), files: Mapping[str, str] = {}
-) -> Callable[[Callable[_Arguments, "Report"]], Callable[_Arguments, "Report"]]:
+) -> Callable[[Callable[Arguments, "Report"]], Callable[Arguments, "Report"]]:
     """Return the decorator that declares a function as a command of this package.
 
     Args:
@@ -37,7 +36,7 @@ def builtin_command(
             first. Each has the name of the command that its `options_of` must name.
     """
 
-    def declare(function: Callable[_Arguments, "Report"]) -> Callable[_Arguments, "Report"]:
+    def declare(function: Callable[Arguments, Report]) -> Callable[Arguments, Report]:
         options = (*extra_options, "builtin") if files else extra_options
         vars(function).update(command_name=name, extra_options=options, runbook_files=files)
         return with_arguments(function)
@@ -89,7 +88,7 @@ def _describe(function: Any, arguments: Mapping[str, Any]) -> "Command":
     return command._replace(name=function.command_name)
 
 
-def with_arguments(function: Callable[_Arguments, "Report"]) -> Callable[_Arguments, "Report"]:
+def with_arguments[**Arguments](function: Callable[Arguments, "Report"]) -> Callable[Arguments, "Report"]:
     """Wrap a runbook so that its arguments are parsed before each call.
 
     For `help()`, the text of each `Option` moves from the signature into the docstring.
@@ -115,7 +114,7 @@ def with_arguments(function: Callable[_Arguments, "Report"]) -> Callable[_Argume
             return _not_a_task_result(nornir[0], function.__name__)
         return function(*nornir, **read_arguments(arguments, function.__annotations__))
 
-    # The command line reads its options from the annotations. Since Python 3.14, `wraps` only copies annotations that a
+    # The command line reads its options from the annotations. `wraps` only copies annotations that a
     # `def` has made (PEP 749).
     call.__annotations__ = function.__annotations__
     return call

@@ -19,7 +19,7 @@ class _RedactingRepr(reprlib.Repr):
         return super().repr_str(re.sub(_PRIVATE_KEY, r"\1...", x), level)
 
     def repr_int(self, x: int, level: int) -> str:
-        str(x)  # This raises ValueError if x is too long, for which Python 3.14 would show a memory address.
+        str(x)  # This raises ValueError if x is too long, for which Python would show a memory address.
         return super().repr_int(x, level)
 
 
@@ -52,7 +52,7 @@ def short_repr(value: object) -> str:
     """Return a short, one-line repr of any value for a message, with private age keys hidden."""
     try:
         return " ".join(_REPR.repr(value).split())
-    except (ValueError, RecursionError):  # An integer is too long to convert, or a list contains itself.
+    except ValueError, RecursionError:  # An integer is too long to convert, or a list contains itself.
         return f"a value of type {type(value).__name__}"
 
 

@@ -1,7 +1,7 @@
 """Gives the controller's folder other CAs. Nothing is deleted: the former CAs and their certificates are kept."""
 
 from collections.abc import Mapping
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 from nornir_etcd.exceptions import PkiError
@@ -29,7 +29,7 @@ def replace_cas(directory: Path, files: Mapping[str, bytes]) -> str:
         PkiError: the folder cannot be written.
     """
     # With fractions of a second, a quick second attempt cannot overwrite what the first has kept.
-    former = directory / f"former-{datetime.now(tz=timezone.utc):%Y%m%dT%H%M%S.%fZ}"
+    former = directory / f"former-{datetime.now(tz=UTC):%Y%m%dT%H%M%S.%fZ}"
     with private_files.lock_for_writing(directory):
         present = [name for name in _FORMER if (directory / name).exists()]
         try:

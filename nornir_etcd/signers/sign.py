@@ -6,7 +6,7 @@ import shutil
 import signal
 import subprocess
 import tempfile
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from subprocess import PIPE
 
@@ -126,14 +126,14 @@ def _cfssl_config(
 
 
 def _format_utc(time: datetime) -> str:
-    return f"{time.astimezone(timezone.utc):%Y-%m-%dT%H:%M:%SZ}"
+    return f"{time.astimezone(UTC):%Y-%m-%dT%H:%M:%SZ}"
 
 
 def _parse_certificate(output: bytes, program: str) -> bytes:
     """Return the certificate from cfssl's output, a JSON object."""
     try:
         certificate = certificates.load_certificate(json.loads(output)["cert"].encode())
-    except (ValueError, TypeError, KeyError, AttributeError, RecursionError, PkiError):
+    except ValueError, TypeError, KeyError, AttributeError, RecursionError, PkiError:
         raise PkiError(
             f"{program} sign",
             expected="a JSON object with a PEM certificate under cert",

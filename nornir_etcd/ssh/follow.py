@@ -30,7 +30,7 @@ def follow_script(  # noqa: PLR0913 - all but the first three are keywords
     purpose: str,
     should_stop: Callable[[], bool],
     as_root: bool = True,
-) -> Generator[str, None, None]:
+) -> Generator[str]:
     """Start a script as `start_script` does, and yield its lines with their newlines.
 
     After its first line, the script must wait for a line on stdin. It must exit when stdin is closed. That happens

@@ -7,12 +7,13 @@ can start at any byte, and hosts that get the same file at the same time can sha
 import gzip
 import threading
 from collections.abc import Callable, Iterator
+from compression import zstd
 from dataclasses import dataclass, field
 from functools import lru_cache, partial
 from typing import NamedTuple, Protocol
 from weakref import WeakValueDictionary
 
-from nornir_etcd.util.zstd import ZSTD_OPTIONS, zstd
+from nornir_etcd.util.zstd import ZSTD_OPTIONS
 
 BLOCK_BYTES = 4 * 1024 * 1024
 """The uncompressed size of a frame."""

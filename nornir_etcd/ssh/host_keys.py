@@ -1,7 +1,7 @@
 """Fetches the SSH host keys that a server offers."""
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, Any, cast
 
 import paramiko
 from nornir.core.configuration import Config
@@ -75,8 +75,9 @@ def _handshake(host: str, options: ConnectionOptions, config: Config, excluded: 
     extras["disabled_algorithms"] = {**disabled, "keys": [*disabled.get("keys", ()), *excluded]}
     # The user's private key and the known_hosts file may not exist yet.
     extras |= {"key_file": None, "use_keys": False, "alt_key_file": None, "alt_host_keys": False}
+    fields: dict[str, Any] = options.dict() | {"extras": extras}
     try:
-        open_session(host, ConnectionOptions(**(options.dict() | {"extras": extras})), config, _CaptureHostKey(None))
+        open_session(host, ConnectionOptions(**fields), config, _CaptureHostKey(None))
     except _KeySeen as offered:
         return offered
     raise AssertionError("a session without a key")  # paramiko calls its policy for every unknown key

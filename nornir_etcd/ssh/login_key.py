@@ -80,7 +80,7 @@ def load_login_key(path: str, passphrase: str | None) -> paramiko.PKey:
         except InventoryError as cause:
             problem = str(cause).removeprefix(f"{path}: ")
             break
-        except (paramiko.SSHException, ValueError, IndexError):
+        except paramiko.SSHException, ValueError, IndexError:
             continue
         if Path(certificate := f"{path}{_CERTIFICATE_SUFFIX}").is_file():
             try:
@@ -88,7 +88,7 @@ def load_login_key(path: str, passphrase: str | None) -> paramiko.PKey:
             except InventoryError as cause:
                 problem = f"its certificate {cause}"
                 break
-            except (OSError, ValueError):
+            except OSError, ValueError:
                 problem = f"its certificate {certificate} cannot be read"
                 break
         return key

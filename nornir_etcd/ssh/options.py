@@ -64,7 +64,8 @@ def merged_options(host: Host) -> ConnectionOptions:
 def _convert_types(options: ConnectionOptions) -> ConnectionOptions:
     """Return the options with strings such as `"20"`, `5s` and `no` converted to the types that netmiko expects."""
     extras = {name: _convert_type(name, value) for name, value in (options.extras or {}).items()}
-    return ConnectionOptions(**options.dict() | {"port": _convert_type("port", options.port), "extras": extras})
+    fields: dict[str, Any] = options.dict() | {"port": _convert_type("port", options.port), "extras": extras}
+    return ConnectionOptions(**fields)
 
 
 def _convert_type(name: str, value: object) -> Any:
@@ -104,7 +105,7 @@ def resolve_options(
     """
     options = _convert_types(options)
     check_options(host, options)
-    extras = {
+    extras: dict[str, Any] = {
         "host": options.hostname,
         "port": options.port,
         "username": options.username,

@@ -184,6 +184,6 @@ def usable_session(host: Host) -> ConnectionPlugin | None:
         return None
     try:
         plugin.connection.transport.open_session(timeout=_ANSWER_SECONDS).close()
-    except (paramiko.SSHException, OSError, EOFError):
+    except paramiko.SSHException, OSError, EOFError:
         return None
     return plugin

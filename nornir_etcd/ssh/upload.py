@@ -69,7 +69,7 @@ def upload(  # noqa: PLR0913 - host, content, free space and progress
                 run(script, payload=frames(source, codec, offset, report_progress))
             report_progress(source.size)
             return upload_path(source.sha256)
-        except ConnectionLost:  # noqa: PERF203 - a retry
+        except ConnectionLost:
             failures += 1
             if failures >= MAX_BROKEN_SESSIONS:
                 raise

@@ -2,7 +2,7 @@
 
 import re
 from contextlib import suppress
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 YEARS = range(1970, 3000)
 """The years that are accepted. Calculations with other years could leave the range of `datetime`."""
@@ -16,16 +16,15 @@ _TIME = re.compile(
 def parse_timestamp(text: str) -> datetime | None:
     """Parse a time such as 2027-01-02T09:30:00Z; return None if it is invalid. The default time zone is UTC."""
     if match := _TIME.fullmatch(text.strip()):
-        # In Python 3.10, `fromisoformat` only reads the format that `isoformat` writes.
-        seconds = f"{match['second'] or '00'}.{match['fraction'] or '':0<6.6}"
+        seconds = f"{match['second'] or '00'}.{match['fraction'] or '0'}"
         zone = f"{match['zone_hours'] or '+00'}:{match['zone_minutes'] or '00'}"
         with suppress(ValueError):
             time = datetime.fromisoformat(f"{match['day']}T{match['minute']}:{seconds}{zone}")
             if time.year in YEARS:
-                return time.astimezone(timezone.utc)
+                return time.astimezone(UTC)
     return None
 
 
 def format_exact_time(time: datetime) -> str:
     """Format a time as ISO 8601 in UTC, from which `parse_timestamp` returns exactly the same time."""
-    return time.astimezone(timezone.utc).isoformat().replace("+00:00", "Z")
+    return time.astimezone(UTC).isoformat().replace("+00:00", "Z")

@@ -1,6 +1,6 @@
 """Detects numbers and times in a saved file that Python would parse, but then fail to calculate with."""
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 _MAX_MAGNITUDE = 2**64
 """The largest plausible number, because etcd counts with 64 bits."""
@@ -15,7 +15,7 @@ def range_problem(value: object) -> str:
     if value.tzinfo is None:
         return "a time without a zone"
     try:
-        value.astimezone(timezone.utc)
+        value.astimezone(UTC)
     except OverflowError:
         return "a time out of range"
     return ""

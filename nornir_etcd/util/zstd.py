@@ -1,13 +1,6 @@
-"""Python's zstd, and the options for backups and uploads. They are the same, so a backup's size predicts its upload."""
+"""The options of zstd for backups and uploads. They are the same, so a backup's size predicts its upload."""
 
-import sys
-
-if sys.version_info >= (3, 14):
-    from compression import zstd
-else:
-    from backports import zstd
-
-__all__ = ["ZSTD_OPTIONS", "zstd"]
+from compression import zstd
 
 ZSTD_OPTIONS: dict[int, int] = {
     zstd.CompressionParameter.compression_level: 2,

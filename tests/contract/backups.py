@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import subprocess
 from contextlib import closing, contextmanager
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -40,7 +40,7 @@ def manifest(client: MultiEndpointEtcd3Client, **changes: Any) -> BackupManifest
     facts = {
         "cluster": "example",
         "cluster_id": f"{status.cluster_id:x}",
-        "created_at": datetime.now(tz=timezone.utc),
+        "created_at": datetime.now(tz=UTC),
         "member": "m1",
         "etcd_version": status.version,
         "image": "",

@@ -25,7 +25,7 @@ def fill_up(client: MultiEndpointEtcd3Client) -> None:
     for number in range(10_000):
         try:
             client.put(f"key{number}", "x" * 4096)
-        except grpc.RpcError as error:  # noqa: PERF203 - it ends the loop
+        except grpc.RpcError as error:
             assert "database space exceeded" in str(error)  # noqa: PT017 - which put is refused is etcd's to say
             return
     pytest.fail("the quota holds no one back")

@@ -16,7 +16,7 @@ import time
 from dataclasses import dataclass, field
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Self
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
@@ -102,7 +102,7 @@ class TestCa:
     def _builder(
         self, subject: x509.Name, key: ec.EllipticCurvePrivateKey, start_days: float, end_days: float
     ) -> x509.CertificateBuilder:
-        now = dt.datetime.now(dt.timezone.utc)
+        now = dt.datetime.now(dt.UTC)
         return (
             x509.CertificateBuilder(subject_name=subject, issuer_name=self.subject, public_key=key.public_key())
             .serial_number(x509.random_serial_number())
@@ -310,7 +310,7 @@ class EtcdCluster:
             finally:
                 plugin.close()
 
-    def __enter__(self) -> EtcdCluster:  # noqa: PYI034 - typing.Self comes with Python 3.11
+    def __enter__(self) -> Self:
         for node in self.nodes:
             node.start()
         return self

@@ -15,7 +15,7 @@ import time
 from dataclasses import dataclass
 from http.client import HTTPSConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Self
 from urllib.parse import parse_qs, urlsplit
 
 import bcrypt
@@ -124,7 +124,7 @@ class Tokens:
         self.asked: list[str] = []
         self._key = ec.generate_private_key(ec.SECP256R1())
         name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "tokens")])
-        now = dt.datetime.now(dt.timezone.utc)
+        now = dt.datetime.now(dt.UTC)
         self._certificate = (
             x509.CertificateBuilder()
             .subject_name(name)
@@ -162,7 +162,7 @@ class Tokens:
             "token": {"realm": realm, "service": "test", "issuer": "tokens", "rootcertbundle": str(self._bundle)},
         }
 
-    def __enter__(self) -> Tokens:  # noqa: PYI034 - Self came with Python 3.11
+    def __enter__(self) -> Self:
         self._thread.start()
         return self
 
@@ -227,7 +227,7 @@ class Cutter:
     def port(self) -> int:
         return int(self._listener.getsockname()[1])
 
-    def __enter__(self) -> Cutter:  # noqa: PYI034 - Self came with Python 3.11
+    def __enter__(self) -> Self:
         self._threads[0].start()
         return self
 
@@ -333,7 +333,7 @@ class Whole:
     def address(self) -> str:
         return f"127.0.0.1:{self._server.server_address[1]}"
 
-    def __enter__(self) -> Whole:  # noqa: PYI034 - Self came with Python 3.11
+    def __enter__(self) -> Self:
         self._thread.start()
         return self
 
@@ -367,7 +367,7 @@ class Pages:
     def address(self) -> str:
         return f"127.0.0.1:{self._server.server_address[1]}"
 
-    def __enter__(self) -> Pages:  # noqa: PYI034 - Self came with Python 3.11
+    def __enter__(self) -> Self:
         self._thread.start()
         return self
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import subprocess
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
 
 from nornir_etcd.pki.leaf import client_request, member_request
@@ -25,7 +25,7 @@ TIMEOUT = 60  # seconds: keys of 4096 bits
 
 def now() -> datetime:
     """Return the present time."""
-    return datetime.now(timezone.utc)
+    return datetime.now(UTC)
 
 
 def run(*argv: str | Path, cwd: Path, stdin: str | None = None) -> str:

@@ -21,10 +21,7 @@ if TYPE_CHECKING:
 
     from nornir_etcd.ansible.members import ConvertedInventory
 
-pytestmark = [
-    pytest.mark.contract,
-    pytest.mark.skipif(sys.version_info < (3, 11), reason="ansible-core 2.19 needs Python 3.11"),
-]
+pytestmark = pytest.mark.contract
 DATA = Path(__file__).parents[1] / "data" / "ansible"
 ONE = "[etcd]\nm1 ansible_host=10.0.0.1\n"
 VAULT = "$ANSIBLE_VAULT;1.1;AES256\n"

@@ -9,7 +9,7 @@ import threading
 import time
 from datetime import timedelta
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Self
 
 import pytest
 from etcd3 import etcdrpc
@@ -74,7 +74,7 @@ class Writer:
                 client.put(f"key{number}", f"value{number}")
                 self.acknowledged = number + 1
 
-    def __enter__(self) -> Writer:  # noqa: PYI034 - typing.Self comes with Python 3.11
+    def __enter__(self) -> Self:
         self._thread.start()
         deadline = time.monotonic() + TIMEOUT
         while not self.acknowledged:

@@ -66,7 +66,7 @@ def _write_certificates(folder: Path) -> None:
     """Write a CA and one leaf for this machine's loopback addresses, as they lie in {ca_dir}/etcd."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "test")])
-    now = dt.datetime.now(dt.timezone.utc)
+    now = dt.datetime.now(dt.UTC)
     base = (
         x509.CertificateBuilder()
         .issuer_name(name)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -40,7 +40,7 @@ ELSEWHERE = ("10.0.0.1", "10.0.0.4")
 
 
 def holder(run: str, hosts: tuple[str, ...] = HERE) -> Holder:
-    return Holder(f"root@{run}", 123, "deploy", datetime.now(tz=timezone.utc).replace(microsecond=0), hosts, run)
+    return Holder(f"root@{run}", 123, "deploy", datetime.now(tz=UTC).replace(microsecond=0), hosts, run)
 
 
 @contextmanager

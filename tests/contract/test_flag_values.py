@@ -94,7 +94,7 @@ def test_what_is_refused_is_what_etcd_does_not_start_with(release: str, cases: t
         flags = dict(word.split("=", 1) for word in case.split())
         if any(knows_flag(version, name) is False for name in flags):
             continue
-        faults = [*filter(None, map(expected_if_invalid, flags, flags.values()))]
+        faults = [*filter(None, map(expected_if_invalid, flags, flags.values(), strict=True))]
         is_refused = any((faults, [*value_faults(flags, version)], [*flag_faults(flags, version)]))
         with TemporaryDirectory(dir=tmp_path) as folder:
             if starts(program, flags, Path(folder)) == is_refused:

@@ -6,7 +6,7 @@ The objects are custom ones, which etcd stores as JSON, so that no API server is
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
@@ -57,7 +57,7 @@ class Story:
         self.client = client
         self.folder = folder
         self.prefix = f"/{uuid4()}/".encode()
-        self.now = datetime.now(timezone.utc).replace(microsecond=0) - timedelta(days=30)
+        self.now = datetime.now(UTC).replace(microsecond=0) - timedelta(days=30)
         self.backups = []
         self.opened = []
         self.bodies = {}

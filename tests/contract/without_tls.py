@@ -46,7 +46,7 @@ def wait_for_read(address: str, extras: dict[str, Any]) -> None:
             plugin.open(address, extras=extras)
             with closing(plugin):
                 linearizable_read(plugin.connection, timeout=2)
-        except EtcdError:  # noqa: PERF203 - it is still starting
+        except EtcdError:
             if time.monotonic() > deadline:
                 raise
             time.sleep(0.05)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING
 
 import pytest
@@ -43,7 +43,7 @@ DAY = timedelta(days=1)
 
 def signed(model: x509.Certificate, public_key, signer, *, days=(-1, 300), without=(), **fields) -> bytes:
     """Return a certificate like another one, valid between two days from now. `without` are types of extensions."""
-    now = datetime.now(tz=timezone.utc)
+    now = datetime.now(tz=UTC)
     extensions = [one for one in model.extensions if not isinstance(one.value, tuple(without))]
     extensions += [x509.Extension(value.oid, False, value) for value in fields.get("extra", ())]
     begin, end = (now + day * DAY for day in days)

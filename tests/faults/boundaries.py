@@ -6,7 +6,7 @@ import json
 import os
 import select
 import time
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Self
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -33,7 +33,7 @@ class Watched:
         output.unlink(missing_ok=True)
         self.process = workspace.start(*words, "--output", str(output), "--events", str(path))
 
-    def __enter__(self) -> Watched:  # noqa: PYI034 - Self came with Python 3.11
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:

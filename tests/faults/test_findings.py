@@ -7,7 +7,7 @@ exactly. A member that stops takes its answers with it: `causes` leaves out what
 from __future__ import annotations
 
 import time
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING
 
 import pytest
@@ -137,13 +137,13 @@ def edit(workspace: Workspace, node: str, old: str, text: str) -> None:
 def authority(workspace: Workspace) -> Authority:
     folder = workspace.directory / "certs" / CLUSTER
     certificate, key = (next(iter(folder.rglob(name))).read_bytes() for name in ("ca.pem", "ca-key.pem"))
-    return load_authority(certificate, key, now=datetime.now(tz=timezone.utc))
+    return load_authority(certificate, key, now=datetime.now(tz=UTC))
 
 
 def place(workspace: Workspace, node: str, by: Authority, *, days: int = 365) -> None:
     """Put another certificate with its key in the place of a member's own."""
     address = next(one.address for one in workspace.lab.nodes if one.name == node)
-    leaf = issue(by, member_request(node, address, days=days), now=datetime.now(tz=timezone.utc))
+    leaf = issue(by, member_request(node, address, days=days), now=datetime.now(tz=UTC))
     folder: Path = workspace.lab.root(node) / PKI[1:] / "etcd"
     (folder / "etcd-key.pem").write_bytes(leaf.key_pem)
     (folder / "etcd.pem").write_bytes(leaf.certificate_pem)
@@ -299,7 +299,7 @@ def test_a_certificate_of_another_member(cluster: Workspace) -> None:
 def test_a_certificate_that_has_expired(cluster: Workspace) -> None:
     folder = cluster.lab.root("node-1") / PKI[1:] / "etcd"
     good = x509.load_pem_x509_certificate((folder / "etcd.pem").read_bytes())
-    now = datetime.now(tz=timezone.utc)
+    now = datetime.now(tz=UTC)
     by = authority(cluster)
     expired = x509.CertificateBuilder(
         issuer_name=good.issuer,
@@ -327,7 +327,7 @@ def test_a_certificate_that_soon_expires(cluster: Workspace) -> None:
 
 
 def test_a_certificate_of_a_foreign_ca(cluster: Workspace) -> None:
-    place(cluster, "node-1", make_authority("another CA", now=datetime.now(tz=timezone.utc)))
+    place(cluster, "node-1", make_authority("another CA", now=datetime.now(tz=UTC)))
     run = verify(cluster)
     assert codes(run) == {("member.next_start", "node-1"), ("cert.chain", "node-1")}, run.out
     assert causes(run) == {("cert.chain", "node-1")}
@@ -337,7 +337,7 @@ def test_a_certificate_of_a_foreign_ca(cluster: Workspace) -> None:
 
 def test_members_that_trust_different_cas(cluster: Workspace) -> None:
     """A bundle on one member alone is a change of the CA that was not ended; another CA is worse."""
-    other = make_authority("another CA", now=datetime.now(tz=timezone.utc))
+    other = make_authority("another CA", now=datetime.now(tz=UTC))
     path = cluster.lab.root("node-1") / PKI[1:] / "etcd" / "ca.pem"
     path.write_bytes(path.read_bytes() + other.pem)
     run = verify(cluster)
@@ -503,7 +503,7 @@ def test_thresholds_that_this_machine_does_not_hold(cluster: Workspace) -> None:
 
 
 def test_a_waived_finding_stays_visible_and_an_expired_waiver_is_reported(cluster: Workspace) -> None:
-    today = datetime.now(tz=timezone.utc).date()
+    today = datetime.now(tz=UTC).date()
     waivers = [
         {"code": "version.floor", "subject": "*", "reason": "upgraded next week", "until": f"{today + timedelta(7)}"},
         {"code": "ca.shared", "reason": "was to be moved last week", "until": f"{today - timedelta(7)}"},
@@ -571,7 +571,7 @@ def test_a_member_that_was_removed_and_one_that_was_added_and_never_started(clus
 
 def test_a_certificate_that_servers_cannot_use(cluster: Workspace) -> None:
     folder = cluster.lab.root("node-1") / PKI[1:] / "etcd"
-    leaf = issue(authority(cluster), client_request("node-1"), now=datetime.now(tz=timezone.utc))
+    leaf = issue(authority(cluster), client_request("node-1"), now=datetime.now(tz=UTC))
     (folder / "etcd-key.pem").write_bytes(leaf.key_pem)
     (folder / "etcd.pem").write_bytes(leaf.certificate_pem)
     run = verify(cluster)

@@ -5,7 +5,7 @@ The faults of one kind follow each other on one cluster, which also shows that e
 
 from __future__ import annotations
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
@@ -93,7 +93,7 @@ def ca_file_is_missing(cluster):
 
 @fault("cert.chain", "ca.unequal")
 def ca_file_has_another_ca(cluster):
-    other = make_authority("other", now=datetime.now(tz=timezone.utc))
+    other = make_authority("other", now=datetime.now(tz=UTC))
     cluster.write(NODE, cluster.paths[NODE].trusted_ca, other.pem)
 
 

@@ -38,7 +38,19 @@ def types(lab: GuestLab, *paths: str) -> list[str]:
     return [label.split(":")[2] for label in lab.run(HOST, f"stat -L -c %C {' '.join(paths)}").stdout.split()]
 
 
+def forbid_programs_from_homes(lab: GuestLab) -> None:
+    """Add a rule to Debian's policy, which lets systemd run a file with any label."""
+    guest = lab.node(HOST)
+    guest.kill()
+    guest.edit_disk("""
+        echo '(deny init_t user_home_t (file (execute execute_no_trans)))' >root/homes.cil
+        chroot . semodule --noreload --install /root/homes.cil
+        chroot . setfiles -m /etc/selinux/default/contexts/files/file_contexts /etc/selinux /var/lib/selinux""")
+    lab.start(HOST)
+
+
 def test_replaced_files_keep_their_labels_and_a_denied_program_is_named(lab: GuestLab, tmp_path: Path) -> None:
+    forbid_programs_from_homes(lab)
     cluster = GuestCluster(lab, tmp_path, "systemd", [HOST])
     cluster.type("deploy")
     assert cluster.wrong_labels(HOST) == ""

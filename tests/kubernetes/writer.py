@@ -11,7 +11,7 @@ import time
 from dataclasses import dataclass
 from http import HTTPStatus
 from itertools import pairwise
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Self
 
 import yaml
 
@@ -65,7 +65,7 @@ class ApiWriter:
         self._stopping = threading.Event()
         self._threads = [threading.Thread(target=self._write, args=(host,), daemon=True) for host in hosts]
 
-    def __enter__(self) -> ApiWriter:  # noqa: PYI034 - typing.Self comes with Python 3.11
+    def __enter__(self) -> Self:
         for thread in self._threads:
             thread.start()
         try:

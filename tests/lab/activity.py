@@ -33,7 +33,7 @@ class Activity:
                 threads = os.listdir(f"/proc/{pid}/task")  # noqa: PTH208 - see above
                 if any(_state(pid, thread) in WORKING for thread in threads if thread != caller):
                     return True
-            except OSError:  # noqa: PERF203 - it has just ended, which wakes its parent
+            except OSError:
                 return True
         return False
 

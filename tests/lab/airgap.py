@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import subprocess
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Self
 
 from nornir_etcd.lab import network, records
 from tests.lab.workspace import PROGRAM
@@ -37,7 +37,7 @@ class AirGap:
         self._hosts.write_text(f"127.0.0.1 localhost\n{lab.registry_address} {REGISTRY}\n")
         self.reached = [lab.registry_address, *(node.address for node in lab.nodes)]
 
-    def __enter__(self) -> AirGap:  # noqa: PYI034 - Self came with Python 3.11
+    def __enter__(self) -> Self:
         ip("netns", "add", self._name)
         near = network.veth_name(self._index, CONTROLLER_HOST)
         # Always the same hardware address: the hosts' neighbour tables outlive a controller.

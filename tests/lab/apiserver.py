@@ -134,11 +134,8 @@ def log(lab: Lab, node: str) -> list[Line]:
     """Give what it has logged since the host was wiped, restarts included."""
     found = []
     for path in lab.root(node).glob(_LOGS.format(node=node)[1:]):
-        for line in path.read_text(encoding="utf-8", errors="replace").splitlines():
-            if match := _LINE.fullmatch(line):
-                # CRI writes nanoseconds, Python 3.10 reads microseconds.
-                stamp = re.sub(r"\.(\d{6})\d*", r".\1", match[1]).replace("Z", "+00:00")
-                found.append(Line(datetime.fromisoformat(stamp).timestamp(), match[2]))
+        matches = map(_LINE.fullmatch, path.read_text(encoding="utf-8", errors="replace").splitlines())
+        found += [Line(datetime.fromisoformat(match[1]).timestamp(), match[2]) for match in matches if match]
     return sorted(found, key=lambda line: line.time)
 
 

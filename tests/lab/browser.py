@@ -17,7 +17,7 @@ import signal
 import subprocess
 import time
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Self
 
 from nornir_etcd.testing import cannot_run
 
@@ -72,7 +72,7 @@ class Browser:
             os.close(commands)
             os.close(answers)
 
-    def __enter__(self) -> Browser:  # noqa: PYI034 - Self came with Python 3.11
+    def __enter__(self) -> Self:
         try:
             target = self.ask("Target.createTarget", url="about:blank")["targetId"]
             self._session = self.ask("Target.attachToTarget", targetId=target, flatten=True)["sessionId"]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -29,7 +29,7 @@ def start_apiserver(workspace: Workspace, node: str, pki: str = PKI) -> str:
     """Let an API server run with files of its own, and write; return its manifest."""
     lab = workspace.lab
     ca = [(folder(workspace) / name).read_bytes() for name in ("ca.pem", "ca-key.pem")]
-    now = datetime.now(tz=timezone.utc)
+    now = datetime.now(tz=UTC)
     leaf = issue(load_authority(ca[0], ca[1], now=now), apiserver_request(), now=now)
     place = lab.root(node) / pki[1:] / "own"
     place.mkdir(parents=True)
@@ -46,7 +46,7 @@ def manifest(workspace: Workspace, node: str) -> str:
 
 def expire_certificates(lab: Lab) -> None:
     """Replace all leaves of kubeadm's etcd by ones that ended yesterday."""
-    now = datetime.now(tz=timezone.utc)
+    now = datetime.now(tz=UTC)
     for node in lab.nodes:
         pki = lab.root(node.name) / KUBEADM[1:]
         ca = load_authority((pki / "etcd/ca.crt").read_bytes(), (pki / "etcd/ca.key").read_bytes(), now=now)

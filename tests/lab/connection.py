@@ -102,7 +102,7 @@ class Connection:
                 return Reading(revision, keys)
             key = answer.kvs[-1].key + b"\0"
 
-    async def _call(self, path: str, request: Any, response: Any, timeout: float) -> Any:
+    async def _call(self, path: str, request: Any, response: Any, timeout: float) -> Any:  # noqa: ASYNC109 - gRPC's deadline
         method = self._channel.unary_unary(
             f"/etcdserverpb.{path}",
             request_serializer=type(request).SerializeToString,

@@ -5,7 +5,6 @@ The namespace has no name and no process of its own: the kernel removes it when 
 
 from __future__ import annotations
 
-import ctypes
 import os
 from contextlib import contextmanager
 from pathlib import Path
@@ -23,7 +22,6 @@ HOST = 250
 """The controller's number in the lab's network."""
 INTERFACE = "eth0"
 NAMESPACE = Path("/proc/thread-self/ns/net")
-CLONE_NEWNET = 0x40000000
 
 
 def address(lab: Lab) -> str:
@@ -47,11 +45,11 @@ def join_bridge(lab: Lab) -> None:
 def own_network() -> Iterator[None]:
     """Move this thread into a new network namespace. Threads and processes that it starts are there too."""
     with NAMESPACE.open("rb") as former:
-        _call("unshare", CLONE_NEWNET)
+        os.unshare(os.CLONE_NEWNET)
         try:
             yield
         finally:
-            _call("setns", former.fileno(), CLONE_NEWNET)
+            os.setns(former, os.CLONE_NEWNET)
 
 
 def bring_up(lab: Lab) -> None:
@@ -60,10 +58,3 @@ def bring_up(lab: Lab) -> None:
     run_program("ip", "link", "set", INTERFACE, "address", f"02:6e:65:00:00:{HOST:02x}", "up")
     run_program("ip", "address", "add", f"{address(lab)}/24", "dev", INTERFACE)
     run_program("ip", "link", "set", "lo", "up")
-
-
-def _call(function: str, *arguments: int) -> None:
-    """Call the C library: `os` has these functions only from Python 3.12 on."""
-    if getattr(ctypes.CDLL(None, use_errno=True), function)(*arguments):
-        number = ctypes.get_errno()
-        raise OSError(number, f"{function}: {os.strerror(number)}")

@@ -77,7 +77,7 @@ class Storage:
             for target in self._targets[:-1]:
                 try:
                     return self._write_to(target, key, value)
-                except grpc.RpcError as error:  # noqa: PERF203 - the next one
+                except grpc.RpcError as error:
                     if error.code() is not grpc.StatusCode.UNAVAILABLE:
                         raise
             return self._write_to(self._targets[-1], key, value)
@@ -153,7 +153,7 @@ def listen(options: argparse.Namespace, storage: Storage, starting: list[int]) -
 
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "kube-apiserver")])
-    now = dt.datetime.now(dt.timezone.utc)
+    now = dt.datetime.now(dt.UTC)
     builder = x509.CertificateBuilder(name, name, key.public_key(), x509.random_serial_number())
     certificate = builder.not_valid_before(now).not_valid_after(now + dt.timedelta(days=1)).sign(key, hashes.SHA256())
     pem = key.private_bytes(

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import time
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -152,7 +152,7 @@ class ControlPlane:
 
     def issue(self, authority: Authority | None = None) -> None:
         """Issue the API server's certificate."""
-        now = datetime.now(timezone.utc)
+        now = datetime.now(UTC)
         by = authority or self.store.read().authority(now=now)
         self.store.write_apiserver(NODE, issue(by, apiserver_request(), now=now))
 
@@ -255,7 +255,7 @@ def test_an_api_server_gets_our_files_and_a_second_run_changes_nothing(plane: Co
 
 
 def test_one_that_does_not_start_with_our_files_gets_its_former_manifest_back(plane: ControlPlane) -> None:
-    plane.issue(make_authority("another CA", now=datetime.now(timezone.utc)))
+    plane.issue(make_authority("another CA", now=datetime.now(UTC)))
     before = plane.start()
     former = plane.container
     assert not plane.run(place_apiserver_files)[0].failed

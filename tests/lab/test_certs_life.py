@@ -7,7 +7,7 @@ back from every member at the end.
 from __future__ import annotations
 
 import time
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING
 
 import pytest
@@ -56,12 +56,12 @@ def authority(workspace: Workspace, place: Path | None = None) -> Authority:
     """Return the cluster's CA, or the one in a folder."""
     where = place or folder(workspace)
     pair = ((where / name).read_bytes() for name in ("ca.pem", "ca-key.pem"))
-    return load_authority(*pair, now=datetime.now(tz=timezone.utc))
+    return load_authority(*pair, now=datetime.now(tz=UTC))
 
 
 def client(workspace: Workspace, name: str, by: Authority, trusted: bytes) -> tuple[Path, Path, Path]:
     """Write the files of a client of etcd: what it trusts, its certificate and its key."""
-    leaf = issue(by, client_request(name), now=datetime.now(tz=timezone.utc))
+    leaf = issue(by, client_request(name), now=datetime.now(tz=UTC))
     paths = tuple(workspace.directory / f"{name}.{part}" for part in ("ca", "crt", "key"))
     for path, content in zip(paths, (trusted, leaf.certificate_pem, leaf.key_pem), strict=True):
         path.write_bytes(content)
@@ -239,7 +239,7 @@ def follow(workspace: Workspace, writing: Writer, number: int) -> None:
 def test_certificates_that_have_expired_on_all_members_are_renewed_and_the_cluster_is_back(
     workspace: Workspace,
 ) -> None:
-    now = datetime.now(tz=timezone.utc)
+    now = datetime.now(tz=UTC)
     ca = make_authority("example CA", now=now - timedelta(days=500))  # leaves that have expired want an older one
     CertificateStore(folder(workspace)).write_authority(ca)
     workspace.deploy()

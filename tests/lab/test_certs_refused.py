@@ -6,7 +6,7 @@ import hashlib
 import shutil
 from contextlib import contextmanager
 from dataclasses import dataclass
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING
 
 import pytest
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.lab
 
 NODE = "node-1"
-NOW = datetime.now(tz=timezone.utc)
+NOW = datetime.now(tz=UTC)
 PASSPHRASE = b"PASS-NOT-SHOWN"
 FORGER = """\
 #!/bin/sh

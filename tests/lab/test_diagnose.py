@@ -8,7 +8,7 @@ import signal
 import time
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from random import Random
 from typing import Any
 
@@ -121,7 +121,7 @@ def test_endpoints_alone_show_the_cause_and_what_needs_ssh(staged: Stage, name: 
 
 def test_since_finds_a_lister_that_has_ended(staged: Stage) -> None:
     with cause(staged, "lister") as expected:
-        began = datetime.now(timezone.utc).isoformat()
+        began = datetime.now(UTC).isoformat()
         time.sleep(20)
     time.sleep(3)
     run = staged.workspace.run("diagnose", SHORT, "--since", began)

@@ -7,7 +7,7 @@ import subprocess
 import sys
 import time
 from contextlib import ExitStack, suppress
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Self
 
 import pytest
 
@@ -74,7 +74,7 @@ class Operator:
             bufsize=1,
         )
 
-    def __enter__(self) -> Operator:  # noqa: PYI034 - Self came with Python 3.11
+    def __enter__(self) -> Self:
         assert self.said() == "ready"
         return self
 

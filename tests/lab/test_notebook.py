@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import html
 import re
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -85,7 +85,7 @@ def test_in_an_incident_it_shows_the_causes_since_when_what_to_do_and_the_log(wo
     workspace.deploy()
     (leader,) = (member["name"] for member in workspace.verify().cluster["members"] if member["role"] == "leader")
     dead = max({"node-1", "node-2", "node-3"} - {leader})
-    begun = datetime.now(timezone.utc).replace(microsecond=0)
+    begun = datetime.now(UTC).replace(microsecond=0)
     put = f"head -c 400000 /dev/urandom | base64 | {ETCDCTL} put /large"
     workspace.lab.run(leader, f"for _ in $(seq 40); do {put} || exit 0; done; exit 1", timeout=120)
     workspace.lab.kill(dead)
@@ -111,8 +111,8 @@ def test_in_an_incident_it_shows_the_causes_since_when_what_to_do_and_the_log(wo
     assert "member.unhealthy" not in report, "what follows is collapsed"
     assert len(report.split()) < 300
     times = [datetime.fromisoformat(f"{text}+00:00") for text in re.findall(r"since (\S+ \S+) UTC", report)]
-    assert begun <= times[1] <= datetime.now(timezone.utc)
-    assert begun - timedelta(seconds=MAX_PROBE_GAP_SECONDS) <= times[0] <= datetime.now(timezone.utc)
+    assert begun <= times[1] <= datetime.now(UTC)
+    assert begun - timedelta(seconds=MAX_PROBE_GAP_SECONDS) <= times[0] <= datetime.now(UTC)
     assert re.match(rf"log of node-\d, a peer of {dead}: ", log)
     assert port in log
 

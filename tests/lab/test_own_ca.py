@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shutil
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 import pytest
@@ -42,7 +42,7 @@ def open_ports(workspace: Workspace, certificate: str, key: str) -> list[int]:
 
 def ports_open_to_a_kubelet(workspace: Workspace) -> list[int]:
     """Return the same for a certificate of the cluster's CA, which names the host as a peer's must."""
-    now = datetime.now(tz=timezone.utc)
+    now = datetime.now(tz=UTC)
     pems = [(folder(workspace) / name).read_bytes() for name in ("ca.pem", "ca-key.pem")]
     node = workspace.lab.nodes[0]
     leaf = issue(load_authority(pems[0], pems[1], now=now), member_request("kubelet", node.address), now=now)

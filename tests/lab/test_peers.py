@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 import pytest
@@ -99,7 +99,7 @@ def test_a_certificate_that_only_the_controller_has_says_nothing_about_the_membe
     """The peers reject it, and they accept the one on the host."""
     workspace.deployed()
     (cluster,) = clusters_in(workspace.nornir().inventory)[0]
-    now = datetime.now(timezone.utc)
+    now = datetime.now(UTC)
     stranger = make_authority("another CA", days=1, now=now)
     leaf = issue(stranger, leaf_request(cluster.member("node-1")), now=now)
     CertificateStore(workspace.directory / "certs" / cluster.name).write_leaf("node-1", leaf)

@@ -8,7 +8,7 @@ import sys
 import time
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Self
 
 from tests.lab.verdict import VERDICT, Verdict
 from tests.lab.writes import INTERVAL, MAX_SECONDS, PROGRESS, STOP_TIMEOUT
@@ -49,7 +49,7 @@ class Writer:
             self._words += ["--identity", *(str(path) for path in paths)]
         self._process: subprocess.Popen[str] | None = None
 
-    def __enter__(self) -> Writer:  # noqa: PYI034 - typing.Self comes with Python 3.11
+    def __enter__(self) -> Self:
         self._directory.mkdir(parents=True, exist_ok=True)
         (self._directory / "progress.json").unlink(missing_ok=True)
         with self._file("out").open("w") as out, self._file("err").open("w") as err:

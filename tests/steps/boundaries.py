@@ -141,7 +141,7 @@ class HeldRun:
     def start_of(self, action: str) -> float | None:
         """Return when the first step of an action began, in seconds since the epoch; None if none did."""
         times = (event["time"] for event in self._starts() if action_of(event["step"]) == action)
-        return min((datetime.fromisoformat(text.replace("Z", "+00:00")).timestamp() for text in times), default=None)
+        return min((datetime.fromisoformat(text).timestamp() for text in times), default=None)
 
     def _starts(self) -> list[dict[str, str]]:
         lines = self._events.read_text(encoding="utf-8").splitlines() if self._events.exists() else []

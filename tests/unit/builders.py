@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import hashlib
 from dataclasses import dataclass, field
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
@@ -70,7 +70,7 @@ if TYPE_CHECKING:
     from nornir_etcd.engine.command import Command
     from nornir_etcd.plan.step import Plan, Step
 
-NOW = datetime(2026, 11, 22, 12, tzinfo=timezone.utc)
+NOW = datetime(2026, 11, 22, 12, tzinfo=UTC)
 TEMPLATES = Path(__file__).parents[2] / "templates"
 TEMPLATE = (TEMPLATES / "etcd.yaml.j2").read_text(encoding="utf-8")
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import configparser
 import re
 import subprocess
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -50,7 +50,7 @@ def options(text: str) -> set[str]:
 
 def broken() -> Report:
     """A verification, at the beginning of time, of a cluster in which everything of ours is to be told."""
-    began = datetime(1970, 1, 1, tzinfo=timezone.utc)
+    began = datetime(1970, 1, 1, tzinfo=UTC)
     ends = {"leaf": (False, timedelta(days=6)), "ca": (True, timedelta(days=29))}
     held = [
         CertificateReport(

@@ -1,4 +1,4 @@
-"""Python evaluates annotations at an import, and older versions accept fewer. `make pythons` runs this on each."""
+"""Every module can be imported."""
 
 import sys
 from pathlib import Path

@@ -7,6 +7,7 @@ a dot, and as text in `getattr`, `hasattr` or `setattr`. They do not find a name
 import ast
 import json
 import sys
+import tomllib
 from collections.abc import Iterator
 from importlib import import_module
 from importlib.metadata import packages_distributions
@@ -17,11 +18,6 @@ from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
 from tests.unit.program import ROOT
-
-if sys.version_info >= (3, 11):
-    import tomllib
-else:
-    import tomli as tomllib  # pytest requires it
 
 OWNERS = {
     "_client": "distributed",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import shlex
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
@@ -130,7 +130,7 @@ def cron_entry() -> re.Match[str]:
 
 
 def test_cron_runs_it_once_an_hour() -> None:
-    start = datetime(2026, 11, 22, 13, 0, tzinfo=timezone.utc)
+    start = datetime(2026, 11, 22, 13, 0, tzinfo=UTC)
     times = CronSim(cron_entry()[1].strip(), start)
     assert [next(times) - start for _ in range(3)] == [timedelta(minutes=17 + 60 * hour) for hour in range(3)]
 
@@ -177,7 +177,7 @@ def test_jobs_neither_overlap_nor_try_again() -> None:
     assert spec["concurrencyPolicy"] == "Forbid"
     assert spec["jobTemplate"]["spec"]["backoffLimit"] == 0
     assert pod()["restartPolicy"] == "Never"
-    assert next(CronSim(spec["schedule"], datetime(2026, 11, 22, 13, 0, tzinfo=timezone.utc))).minute == 17
+    assert next(CronSim(spec["schedule"], datetime(2026, 11, 22, 13, 0, tzinfo=UTC))).minute == 17
 
 
 def test_the_pod_meets_the_restricted_profile() -> None:
@@ -310,7 +310,7 @@ def test_a_report_makes_every_alert_of_ours_fire(runbook: str, tmp_path: Path) -
 
 @pytest.mark.costly
 def test_a_report_of_a_healthy_cluster_makes_none_fire_but_for_its_age(tmp_path: Path) -> None:
-    began = datetime(1970, 1, 1, tzinfo=timezone.utc)
+    began = datetime(1970, 1, 1, tzinfo=UTC)
     report = samples.second_deploy().model_copy(update={"runbook": "verify", "started_at": began, "finished_at": began})
     code, said = fired(to_prometheus(report), {"nornirEtcdNotVerified"}, tmp_path)
     assert code == 0, said

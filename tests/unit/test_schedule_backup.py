@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import kubernetes_validate
@@ -21,7 +21,7 @@ def test_cron_runs_it_once_a_night(tmp_path: Any) -> None:
     *_, entry = BACKUP_CRONTAB.read_text(encoding="utf-8").splitlines()
     found = re.fullmatch(r"((?:\S+ ){5})nornir-etcd (.+)", entry)
     assert found
-    times = CronSim(found[1].strip(), datetime(2026, 11, 22, 13, 0, tzinfo=timezone.utc))
+    times = CronSim(found[1].strip(), datetime(2026, 11, 22, 13, 0, tzinfo=UTC))
     first = next(times)
     second = next(times)
     assert second - first == timedelta(days=1)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import subprocess
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from functools import cache
 from itertools import pairwise
 from typing import TYPE_CHECKING
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 HOUR = timedelta(hours=1)
 DAY = timedelta(days=1)
-YEAR = [datetime(2027, 1, 1, tzinfo=timezone.utc) + DAY * number for number in range(366)]
+YEAR = [datetime(2027, 1, 1, tzinfo=UTC) + DAY * number for number in range(366)]
 TIMERS = sorted(SCHEDULE.glob("systemd/*.timer"))
 CRONS = sorted((*SCHEDULE.glob("cron/*"), *SCHEDULE.glob("kubernetes/*.yaml")))
 
@@ -48,7 +48,7 @@ def elapses(calendar: str, zone: ZoneInfo, start: datetime, count: int) -> list[
     done = subprocess.run(argv, env=env, capture_output=True, text=True, timeout=60, check=True)  # noqa: S603
     times = re.findall(r"\(in UTC\): \w+ (.+) UTC", done.stdout)
     assert len(times) == count, done.stdout
-    return [datetime.fromisoformat(time).replace(tzinfo=timezone.utc) for time in times]
+    return [datetime.fromisoformat(time).replace(tzinfo=UTC) for time in times]
 
 
 def irregular(calendar: str) -> set[str]:

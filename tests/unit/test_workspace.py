@@ -6,7 +6,7 @@ import base64
 import os
 import shutil
 import subprocess
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 import pyrage
@@ -70,7 +70,7 @@ def test_git_takes_neither_keys_nor_backups_of_a_workspace(tmp_path: Path) -> No
     assert {"backup.pub", ".gitignore"} <= laid_out
     for name in ("backup.key", "nornir.log", "nornir.log.1", "notebooks/nornir.log", "id_ed25519"):
         (tmp_path / name).touch()
-    authority = make_authority("ca", now=datetime.now(timezone.utc))
+    authority = make_authority("ca", now=datetime.now(UTC))
     CertificateStore(tmp_path / "certs" / "example").write_authority(authority)
     CertificateStore(tmp_path / "elsewhere").write_authority(authority)
     (tmp_path / "backups" / "example.tar.zst").touch()
@@ -190,7 +190,7 @@ def used(tmp_path: Path) -> Path:
     """A workspace with certificates of every kind, and what else people have in one."""
     folder = tmp_path / "used"
     create_workspace(folder)
-    now = datetime.now(timezone.utc)
+    now = datetime.now(UTC)
     authority = make_authority("ca", now=now)
     store = CertificateStore(folder / "certs" / "example")
     store.write_authority(authority)

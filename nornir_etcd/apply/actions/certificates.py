@@ -1,6 +1,6 @@
 """The actions for CAs and certificates."""
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from functools import partial
 
 from nornir.core.task import Result, Task
@@ -51,7 +51,7 @@ def _add_ca(work: StepWork) -> None:
 )
 def _switch_signer(work: StepWork) -> None:
     """Continue a CA rotation: sign all further certificates with the new CA."""
-    store_of(work.cluster).switch_signer(now=datetime.now(tz=timezone.utc))
+    store_of(work.cluster).switch_signer(now=datetime.now(tz=UTC))
 
 
 @carries_out(

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from nornir.core.inventory import Host
 
@@ -16,8 +16,6 @@ from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.step import Step
 from nornir_etcd.report.model import BackupReport
-
-_Function = TypeVar("_Function", bound=Callable[..., Any])
 
 FUNCTIONS: dict[Action, Callable[..., Any]] = {}
 """The function for each action."""
@@ -77,16 +75,16 @@ class StepWork(NamedTuple):
         return restoration
 
 
-def carries_out(
+def carries_out[Function: Callable[..., Any]](
     action: Action, *, needs: str, proof: str, undo: str, first: Callable[..., Any] | None = None
-) -> Callable[[_Function], _Function]:
+) -> Callable[[Function], Function]:
     """Return a decorator that registers an action's function, with the texts that reports show for the action.
 
     The first paragraph of the function's docstring describes the action in the reference. For `first`, see
     `FIRST_PARTS`.
     """
 
-    def register(function: _Function) -> _Function:
+    def register(function: Function) -> Function:
         FUNCTIONS[action] = function
         if first:
             FIRST_PARTS[action] = first

@@ -3,7 +3,7 @@
 import posixpath
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from nornir.core.task import Result, Task
 
@@ -58,7 +58,7 @@ def renew_existing(
         PkiError: a certificate cannot be issued, or the folder cannot be written.
     """
     store = store_of(cluster)
-    now = datetime.now(tz=timezone.utc)
+    now = datetime.now(tz=UTC)
     diff = ""
     state = _state_of_all_hosts(cluster, observation)
     content = store.read()

@@ -1,6 +1,6 @@
 """Signs an expired CA again, and restarts the programs that have read it. `plan.certificates.expired_ca` says when."""
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from nornir.core.task import Result, Task
 
@@ -29,7 +29,7 @@ def renew_ca(cluster: Cluster, observation: ClusterObservation) -> None:
     store = store_of(cluster)
     content = store.read()
     state = cluster_state(cluster, observation)
-    now = datetime.now(tz=timezone.utc)
+    now = datetime.now(tz=UTC)
     days = cluster.members[0].settings.etcd_ca_days
     versions = [
         version_on_hosts(ca, state, now) or sign_again(ca, store.key_of(authority_of(ca, content)), days=days, now=now)

@@ -1,6 +1,6 @@
 """Issues certificates and saves them in the controller's folder."""
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from nornir.core.task import Result, Task
 
@@ -178,4 +178,4 @@ def _sign(cluster: Cluster, request: LeafRequest) -> Leaf:
 
 
 def _now() -> datetime:
-    return datetime.now(tz=timezone.utc)
+    return datetime.now(tz=UTC)

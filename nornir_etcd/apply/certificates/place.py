@@ -1,6 +1,6 @@
 """Copies etcd's certificate files to a host, and prepares its data directory for a first start."""
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from nornir.core.task import Result, Task
 
@@ -86,7 +86,7 @@ def _certificate_files(task: Task, member: MemberState, store: StoreContent) -> 
     certificate, key, trusted = store.placeable(store.leaves, member.name)
     is_installed = key is None
     key = key or installed_key(task, member, paths.key)
-    now = datetime.now(tz=timezone.utc)
+    now = datetime.now(tz=UTC)
     issuers = b"".join(store.split_ca(name)[1] for name in store.trust.trusted)
     request = leaf_request(member)
     if problems := certificate_faults(

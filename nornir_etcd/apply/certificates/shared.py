@@ -52,7 +52,7 @@ def _decrypt(nr: Nornir, cluster: Cluster, file: SharedFile, path: Path) -> Mayb
     try:
         encryption.decrypt([base64.b64decode(file.keys)], plain, identities)
         return TypeAdapter(dict[str, bytes]).validate_json(plain.getvalue())
-    except (BackupDamaged, ValueError):  # The error may quote a key.
+    except BackupDamaged, ValueError:  # The error may quote a key.
         raise PkiError(str(path), found="its keys are damaged", remedy="restore it from Git") from None
 
 

@@ -3,7 +3,7 @@
 import time
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict, replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import PurePosixPath
 from typing import NamedTuple
 
@@ -289,7 +289,7 @@ def _await_unused_time(store: Store, cluster: str) -> tuple[datetime, tuple[str,
     Wait if a backup already has that name.
     """
     used = {backup.time: backup.id for backup in list_complete_backups(store, cluster)}
-    while (now := datetime.now(tz=timezone.utc).replace(microsecond=0)) in used:
+    while (now := datetime.now(tz=UTC).replace(microsecond=0)) in used:
         time.sleep(0.1)
     return now, tuple(backup_id for begun, backup_id in used.items() if begun > now)
 
@@ -324,6 +324,8 @@ def _backup_manifest(
         hash_kv=0,
         alarms=database.alarms,
         quota=status.db_size_quota or (0 if isinstance(state.quota, Unknown) else state.quota),
-        members=tuple(BackedUpMember(**asdict(info) | {"id": hexadecimal(info.id)}) for info in database.members),
+        members=tuple(
+            BackedUpMember.model_validate(asdict(info) | {"id": hexadecimal(info.id)}) for info in database.members
+        ),
         flags=flags,
     )

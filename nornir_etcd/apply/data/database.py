@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -136,7 +136,7 @@ def save_snapshot(task: Task, cluster: Cluster, *, dry_run: bool | None = None) 
             expected = f"{size_text(database.size)} free for a snapshot"
             raise BackupError(store.place, expected=expected, found=size_text(free), remedy=NO_SPACE_REMEDY)
         revision = database.revision
-        name = f"etcd-{cluster.name}-{datetime.now(tz=timezone.utc):%Y%m%dT%H%M%SZ}-rev{revision}.db"
+        name = f"etcd-{cluster.name}-{datetime.now(tz=UTC):%Y%m%dT%H%M%SZ}-rev{revision}.db"
         path = Path(store.place, name)
         with store.writing(name) as file:
             for chunk in database.chunks:

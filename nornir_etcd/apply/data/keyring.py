@@ -46,7 +46,7 @@ def find_recipients(nr: Nornir, cluster: Cluster) -> Recipients:
     for name, read in ((PUBLIC_KEYS, read_recipients_file), (PRIVATE_KEY, encryption.public_keys_in)):
         try:
             keys += read(workspace / name) if os.path.lexists(workspace / name) else ()
-        except NornirEtcdError as error:  # noqa: PERF203 - two files
+        except NornirEtcdError as error:
             problems.append(f"{cluster.name}: the backup's keys are not encrypted for {name}: {error}")
     for login in _login_keys(nr, cluster):
         with suppress(NornirEtcdError):  # The login reports a key that cannot be read, and age takes only some kinds.

@@ -1,7 +1,7 @@
 """Gives the controller the CA of an adopted cluster that its tool has built again. No host is changed."""
 
 from contextlib import suppress
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from nornir.core.task import Result, Task
 
@@ -35,7 +35,7 @@ def adopt_ca(task: Task, cluster: Cluster, member: MemberState, *, copies_key: b
         RemoteError: the host could not be read.
     """
     store = store_of(cluster)
-    now = datetime.now(tz=timezone.utc)
+    now = datetime.now(tz=UTC)
     ca = only_certificates(member.host.texts[member.paths.trusted_ca].encode())
     key_path = member.paths.ca_keys[member.paths.trusted_ca]
     passphrase = ca_passphrase(member.settings) if copies_key else None

@@ -46,7 +46,7 @@ class SnapshotUpload(NamedTuple):
     own_checksum: bytes
 
     @classmethod
-    def of(cls, snapshot: Snapshot, sha256: str) -> "SnapshotUpload":
+    def of(cls, snapshot: Snapshot, sha256: str) -> SnapshotUpload:
         """Return the source for a snapshot that has just been verified."""
         length = checksum_size(snapshot.size)
         with file_errors(snapshot.path):

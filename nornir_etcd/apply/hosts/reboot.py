@@ -101,7 +101,7 @@ def _request_reboot(task: Task, command: str, before: _Boot) -> None:
         completed = run_script(
             task.host, task.nornir.config, command, deadline=_SCRIPT_SECONDS, purpose="reboot the host", check=False
         )
-    except (ConnectionLost, CommandTimeout):
+    except ConnectionLost, CommandTimeout:
         return
     was_killed = not 0 <= completed.exit_status <= 128  # noqa: PLR2004 - a shell reports a signal as 128 and its number
     if completed.exit_status == 0 or was_killed:

@@ -12,7 +12,7 @@ import secrets
 import threading
 from collections.abc import Callable, Collection, Mapping
 from contextlib import AbstractContextManager, suppress
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 from nornir_etcd.apply.locks.holder import Holder, LockValidity, now, read_holder
@@ -87,7 +87,7 @@ class EtcdLock:
 
     def announce_restart(self, members: Collection[Member], seconds: float) -> None:
         """Tell verifications that members may be down for this long. If that fails, they only raise an alarm."""
-        self._note = self._note.restarting(members, seconds, datetime.now(timezone.utc))
+        self._note = self._note.restarting(members, seconds, datetime.now(UTC))
         put = {"key": RESTARTING_KEY, "value": self._note.model_dump_json().encode(), "lease": self._lease}
         for connect in list(self._members.values()):
             with suppress(NornirEtcdError), connect() as client:

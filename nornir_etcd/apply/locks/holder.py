@@ -8,7 +8,7 @@ import json
 import os
 import secrets
 import time
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import NamedTuple
 
 from nornir_etcd.util.escape import printable
@@ -43,12 +43,12 @@ class Holder(NamedTuple):
     @property
     def is_hold(self) -> bool:
         """Whether this is a `safe-to-stop` hold that has not expired."""
-        return self.until is not None and datetime.now(timezone.utc) < self.until
+        return self.until is not None and datetime.now(UTC) < self.until
 
     def __str__(self) -> str:
         if self.until is not None:
-            return f"{self.who} for {self.member} until {format_lock_time(self.until, datetime.now(timezone.utc))}"
-        since = format_lock_time(self.since, datetime.now(timezone.utc))
+            return f"{self.who} for {self.member} until {format_lock_time(self.until, datetime.now(UTC))}"
+        since = format_lock_time(self.since, datetime.now(UTC))
         return f"{self.who} (pid {self.pid}, {self.runbook}) since {since}"
 
     def text(self) -> str:
@@ -71,7 +71,7 @@ def holder_for_this_run(runbook: str, hosts: tuple[str, ...]) -> Holder:
         runbook: the runbook that it runs.
         hosts: addresses of the hosts whose locks it takes.
     """
-    now = datetime.now(tz=timezone.utc)
+    now = datetime.now(tz=UTC)
     return Holder("@".join(this_user_and_machine()), os.getpid(), runbook, now, hosts, secrets.token_hex(8))
 
 
@@ -79,7 +79,7 @@ def this_user_and_machine() -> tuple[str, str]:
     """Return the names of the user and the machine that run this program."""
     try:
         user = getpass.getuser()
-    except (KeyError, OSError):  # The user ID has no name, as in some containers.
+    except KeyError, OSError:  # The user ID has no name, as in some containers.
         user = str(os.geteuid())
     return user, os.uname().nodename
 
@@ -98,14 +98,14 @@ def read_holder(text: str) -> Holder | str:
         return "a run that has not written its name into the lock yet"
     try:
         note = json.loads(text)
-        since = datetime.fromisoformat(note["since"]).astimezone(timezone.utc)
+        since = datetime.fromisoformat(note["since"]).astimezone(UTC)
         user, runbook, run = (_require_printable(note[name]) for name in ("who", "runbook", "run"))
         holder = Holder(user, int(note["pid"]), runbook, since, tuple(map(_require_printable, note["hosts"])), run)
         if "until" not in note:
             return holder
-        until = datetime.fromisoformat(note["until"]).astimezone(timezone.utc)
+        until = datetime.fromisoformat(note["until"]).astimezone(UTC)
         return holder._replace(member=_require_printable(note["member"]), until=until)
-    except (ValueError, TypeError, KeyError, OverflowError, RecursionError):
+    except ValueError, TypeError, KeyError, OverflowError, RecursionError:
         return f"someone with the note {shown!r}"
 
 
@@ -162,6 +162,6 @@ class LockValidity:
         age = now() - self._sent
         if not self.ended and age < self.seconds:
             return ""
-        last = datetime.now(tz=timezone.utc) - timedelta(seconds=age)
+        last = datetime.now(tz=UTC) - timedelta(seconds=age)
         why = self.ended or f"the lock has not been renewed for {age:.0f} s"
         return f"{self.lock} is lost, last confirmed at {last:%H:%M:%S} UTC: {why}"

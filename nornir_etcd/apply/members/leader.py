@@ -60,7 +60,7 @@ def move_leader(
                 return Result(
                     task.host, changed=rpc.transfer_leadership(client, to=candidate_id, timeout=MOVE_TIMEOUT_SECONDS)
                 )
-            except EtcdError as error:  # noqa: PERF203 - the candidate may have stopped since
+            except EtcdError as error:
                 failure = error
     if failure is not None:
         raise failure

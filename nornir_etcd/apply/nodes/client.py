@@ -6,7 +6,7 @@ The host itself may lack a kubeconfig, or have one for its own API server, which
 import json
 import re
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from nornir.core import Nornir
 
@@ -29,8 +29,6 @@ from nornir_etcd.plan.drain import DrainOptions, matching_nodes, pods_to_evict
 from nornir_etcd.ssh.result import EXIT_NOT_FOUND, last_lines
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
-
-_Parsed = TypeVar("_Parsed")
 
 _SCRIPT_SECONDS = 90.0
 _IDENTITIES = (
@@ -138,7 +136,7 @@ class NodeClient:
             )
         return names[0]
 
-    def _get(self, path: str, parse: Callable[[Any], _Parsed]) -> _Parsed:
+    def _get[Parsed](self, path: str, parse: Callable[[Any], Parsed]) -> Parsed:
         output = self._kubectl("get", f"--raw={path}")
         try:
             return parse_answer(output, parse)

@@ -3,7 +3,6 @@
 import math
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 from nornir_etcd.apply.nodes.client import NodeClient
 from nornir_etcd.apply.nodes.marker import write_marker
@@ -12,8 +11,6 @@ from nornir_etcd.exceptions import RemoteError, StepFailed
 from nornir_etcd.model.node import KubernetesNode, NodePod
 from nornir_etcd.plan.drain import DrainOptions, why_not_back, why_not_drained
 
-_Result = TypeVar("_Result")
-
 RETRY_SECONDS = 30.0
 """How long a failed request is repeated. A load balancer may still send requests to an API server that is down."""
 _EVICT_SECONDS = 15
@@ -21,7 +18,7 @@ _EVICT_SECONDS = 15
 _PAUSE_SECONDS = 2.0
 
 
-def retry(request: Callable[[], _Result], seconds: float = RETRY_SECONDS) -> _Result:
+def retry[Result](request: Callable[[], Result], seconds: float = RETRY_SECONDS) -> Result:
     """Call a function until it raises no `RemoteError`, for at most `seconds`."""
     deadline = time.monotonic() + seconds
     while True:

@@ -9,7 +9,7 @@ import re
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -168,7 +168,7 @@ def write_one_day_certificates(folder: Path, address: str = "localhost") -> dict
 
     The certificate is for the user root, who may read everything if the backup has authentication enabled.
     """
-    now = datetime.now(tz=timezone.utc)
+    now = datetime.now(tz=UTC)
     authority = make_authority(_NAME, days=1, now=now)
     leaf = issue(authority, member_request("root", address, days=1), now=now)
     contents = {"cacert": authority.pem, "cert": leaf.certificate_pem, "key": leaf.key_pem}

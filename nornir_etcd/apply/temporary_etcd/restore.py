@@ -12,7 +12,7 @@ import subprocess
 import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager, ExitStack, suppress
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -191,7 +191,7 @@ def restore_and_compare(  # noqa: PLR0913 - backup, programs and progress
         remedy = error.remedy or (NO_SPACE_REMEDY if is_full else "")
         raise kind(problem, expected=error.expected, found=error.found, remedy=remedy) from error
     seconds = round(time.monotonic() - start, 1)
-    return RestoreTestResult(at=datetime.now(tz=timezone.utc), seconds=seconds, host=host, encryption=encryption)
+    return RestoreTestResult(at=datetime.now(tz=UTC), seconds=seconds, host=host, encryption=encryption)
 
 
 def _database_size(manifest: BackupManifest) -> int:

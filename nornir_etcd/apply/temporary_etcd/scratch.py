@@ -13,6 +13,7 @@ import tempfile
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
+from typing import Self
 
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.report.figures import size
@@ -36,7 +37,7 @@ class ScratchDirectory:
     def __init__(self, room: int) -> None:
         self._room = room
 
-    def __enter__(self) -> ScratchDirectory:  # noqa: PYI034 - typing.Self comes with Python 3.11
+    def __enter__(self) -> Self:
         self.folder = Path(tempfile.mkdtemp(prefix="nornir-etcd-"))
         script = load_scripts("apply/temporary_etcd/scratch.sh", folder=self.folder)
         self._guard = subprocess.Popen(  # noqa: S603 - our own script

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.etcd.transport import Port
 from nornir_etcd.exceptions import PkiError
@@ -16,8 +16,6 @@ from nornir_etcd.unknown import Maybe, Unknown
 if TYPE_CHECKING:
     from nornir_etcd.checks.facts import ClusterFacts
     from nornir_etcd.checks.kinds import Check, Finding, MemberState
-
-T = TypeVar("T")
 
 
 class MemberCertificate(NamedTuple):
@@ -80,7 +78,7 @@ def _certificate(pem: Maybe[bytes], port: Port, place: str) -> Maybe[MemberCerti
     return parse_pem(pem, lambda certificate: MemberCertificate(port, place, certificate, describe(certificate)), place)
 
 
-def parse_pem(pem: Maybe[bytes], parse: Callable[[bytes], T], place: str) -> Maybe[T]:
+def parse_pem[T](pem: Maybe[bytes], parse: Callable[[bytes], T], place: str) -> Maybe[T]:
     """Call `parse` on PEM data. If the data is unknown or invalid, return an `Unknown` with the reason."""
     if isinstance(pem, Unknown):
         return pem

@@ -2,7 +2,7 @@
 
 import re
 from collections import defaultdict
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from http import HTTPStatus
 
 from nornir_etcd.checks.facts import ClusterFacts
@@ -208,7 +208,7 @@ def _check_restarts(check: Check, member: MemberState) -> Finding:
 def _describe_start_time(container: Container, clock: float) -> str:
     """Return when the container was created, by the host's clock, and how long ago."""
     created = container.created_ns / 1e9
-    time = moment(datetime.fromtimestamp(created, tz=timezone.utc))
+    time = moment(datetime.fromtimestamp(created, tz=UTC))
     minutes = int(max(0.0, clock - created)) // 60
     for unit, length in (("days", 1440), ("hours", 60)):
         if minutes >= 2 * length:

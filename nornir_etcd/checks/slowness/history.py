@@ -6,7 +6,7 @@ network, so slow requests at a time without any logged cause stay unexplained.
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import NamedTuple
 
 from nornir_etcd.checks.slowness.disk import MOVE_DATA
@@ -189,8 +189,8 @@ def _extent(logged: Sequence[LogEvents]) -> str:
 
 
 def _period(logged: Sequence[LogEvents]) -> str:
-    start = datetime.fromtimestamp(int(min(events.first_at for events in logged)), timezone.utc)
-    end = datetime.fromtimestamp(int(max(events.last_at for events in logged)), timezone.utc)
+    start = datetime.fromtimestamp(int(min(events.first_at for events in logged)), UTC)
+    end = datetime.fromtimestamp(int(max(events.last_at for events in logged)), UTC)
     if start == end:
         return f"at {start:%F %T} UTC"
     return f"from {start:%F %T} to {end:{'%T' if start.date() == end.date() else '%F %T'}} UTC"

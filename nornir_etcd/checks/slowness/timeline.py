@@ -3,7 +3,7 @@
 import math
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from nornir_etcd.checks.slowness.history import earlier, longest
 from nornir_etcd.checks.slowness.reads import SENT
@@ -23,7 +23,7 @@ _LOGGED_LATENCY = longest("slowest logged request", "slow_request", "large_read"
 
 def utc(seconds: float) -> datetime:
     """Return the time for seconds since the epoch."""
-    return datetime.fromtimestamp(seconds, timezone.utc)
+    return datetime.fromtimestamp(seconds, UTC)
 
 
 def watch_timeline(activity: ClusterActivity, figures: Sequence[Figure]) -> Timeline:

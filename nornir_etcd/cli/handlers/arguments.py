@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from inspect import signature
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from nornir.core import Nornir
 from nornir.core.inventory import Host
@@ -17,8 +17,6 @@ from nornir_etcd.report.events import EventFile
 from nornir_etcd.report.model import Report
 from nornir_etcd.report.saved import read_report
 from nornir_etcd.runbooks.arguments import read_arguments
-
-_Answer = TypeVar("_Answer")
 
 
 def arguments_for(
@@ -74,11 +72,11 @@ def _read_earlier_report(path: Path, session: CommonOptions) -> Report | None:
         raise InventoryError(f"--since: {error}") from error
 
 
-def _with_progress_paused(nr: Nornir, ask: Callable[[str], _Answer]) -> Callable[[str], _Answer]:
+def _with_progress_paused[Answer](nr: Nornir, ask: Callable[[str], Answer]) -> Callable[[str], Answer]:
     """Wrap a function that asks on the terminal, so that the progress display is hidden during the question."""
     pauses = [processor.paused for processor in nr.processors if hasattr(processor, "paused")]
 
-    def ask_alone(question: str) -> _Answer:
+    def ask_alone(question: str) -> Answer:
         with ExitStack() as stack:
             for pause in pauses:
                 stack.enter_context(pause())

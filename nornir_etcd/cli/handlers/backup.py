@@ -3,7 +3,7 @@
 import json
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Literal, NamedTuple
 
@@ -148,7 +148,7 @@ def _json_entry(
 
 
 def _age_text(time: datetime) -> str:
-    now = datetime.now(timezone.utc)
+    now = datetime.now(UTC)
     if is_in_future(time, now):
         return "in the future"
     seconds = max(0.0, (now - time).total_seconds())

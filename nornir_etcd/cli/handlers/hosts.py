@@ -5,7 +5,6 @@ import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import TypeVar
 
 import typer
 from nornir.core import Nornir
@@ -30,8 +29,6 @@ from nornir_etcd.util.lists import split_items
 from nornir_etcd.util.threads import ThreadPool
 
 logger = logging.getLogger(__name__)
-T = TypeVar("T")
-R = TypeVar("R")
 KNOWN_HOSTS = Path("known_hosts")
 MAX_PARALLEL_HOSTS = 20
 
@@ -95,7 +92,7 @@ def _selected_hosts(nr: Nornir, names: Sequence[str]) -> dict[str, Host]:
     return {name: every_host[name] for name in dict.fromkeys(chosen)}
 
 
-def run_in_parallel(work: Callable[[T], R], hosts: Mapping[str, T]) -> Iterator[tuple[str, R | NornirEtcdError]]:
+def run_in_parallel[T, R](work: Callable[[T], R], hosts: Mapping[str, T]) -> Iterator[tuple[str, R | NornirEtcdError]]:
     """Call `work` for all hosts in parallel, and yield each host's name with its result or its error."""
 
     def outcome(name: str) -> R | NornirEtcdError:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import closing
 from functools import partial
 from pathlib import Path
-from typing import Literal, TypeVar
+from typing import Literal
 
 from nornir.core import Nornir
 
@@ -28,8 +28,6 @@ from nornir_etcd.report.exit_codes import REFUSED, UNREACHED
 from nornir_etcd.util.lists import split_items
 
 _RERUN_ADVICE = "run the same command again: it sends what is missing"
-T = TypeVar("T")
-R = TypeVar("R")
 
 
 def print_images(config: Path, settings: list[str] | None, output_format: Literal["table", "json"]) -> None:
@@ -101,14 +99,14 @@ def _find_images(expected: Iterable[Reference], directories: Sequence[Path]) -> 
     return _map_collecting_errors(lambda reference: choose_image(reference, images), expected)
 
 
-def _map_collecting_errors(work: Callable[[T], R], items: Iterable[T]) -> list[R]:
+def _map_collecting_errors[T, R](work: Callable[[T], R], items: Iterable[T]) -> list[R]:
     """Call `work` for each item and return the results. Raise all image errors together as one `InventoryError`."""
     results = []
     problems = []
     for item in items:
         try:
             results.append(work(item))
-        except ImageError as error:  # noqa: PERF203 - all errors are collected
+        except ImageError as error:
             problems.append(str(error))
     if problems:
         raise InventoryError(*problems)

@@ -26,7 +26,7 @@ _MAX_DUPLICATE_KEYS = 10
 class _AliasPositionLoader(Loader):
     """A YAML loader that reports the position of an alias itself, instead of the position of its anchor."""
 
-    def compose_node(self, parent: yaml.Node | None, index: Any) -> yaml.Node | None:
+    def compose_node(self, parent: yaml.Node | None, index: Any) -> yaml.Node:
         if not self.check_event(yaml.AliasEvent):
             return super().compose_node(parent, index)
         alias = self.get_event()

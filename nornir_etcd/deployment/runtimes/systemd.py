@@ -5,7 +5,7 @@ The Pods on the same host, such as an API server, are those of the host's contai
 
 import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from nornir_etcd.deployment.runtimes.base import TRIAL_PREFIX, Runtime
 from nornir_etcd.deployment.runtimes.container import Container
@@ -148,7 +148,7 @@ class Systemd(Runtime):
             state = "CONTAINER_EXITED" if properties["ActiveState"] in {"inactive", "failed"} else "CONTAINER_RUNNING"
         created_ns = 0
         if started := properties["ExecMainStartTimestamp"]:
-            time = datetime.strptime(started, "%a %Y-%m-%d %H:%M:%S UTC").replace(tzinfo=timezone.utc)
+            time = datetime.strptime(started, "%a %Y-%m-%d %H:%M:%S UTC").replace(tzinfo=UTC)
             created_ns = int(time.timestamp()) * 10**9
         return Container(
             id=properties["InvocationID"],

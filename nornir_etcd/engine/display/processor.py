@@ -7,7 +7,7 @@ import time
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
-from typing import Any
+from typing import Any, Self
 
 from nornir.core.inventory import Host
 from nornir.core.task import MultiResult, Task
@@ -80,7 +80,7 @@ class ProgressProcessor:
         self._may_exit = False
         self._standing = FleetTotals(0)
 
-    def __enter__(self) -> ProgressProcessor:  # noqa: PYI034 - Self came with Python 3.11
+    def __enter__(self) -> Self:
         self._display.start()
         return self
 

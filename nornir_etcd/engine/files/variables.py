@@ -29,7 +29,7 @@ class AllHosts(Mapping[str, "TemplateVariables"]):
         self._variables: dict[str, TemplateVariables] = {}
         self._overrides = self._runbook_scope.overrides if self._runbook_scope else {}
 
-    def __getitem__(self, name: str) -> "TemplateVariables":
+    def __getitem__(self, name: str) -> TemplateVariables:
         if name not in self._variables:
             self._variables[name] = self.variables_of(self._scope.inventory.hosts[name], {})
         return self._variables[name]
@@ -40,7 +40,7 @@ class AllHosts(Mapping[str, "TemplateVariables"]):
     def __len__(self) -> int:
         return len(self._scope.inventory.hosts)
 
-    def variables_of(self, host: Host, arguments: Mapping[str, Any]) -> "TemplateVariables":
+    def variables_of(self, host: Host, arguments: Mapping[str, Any]) -> TemplateVariables:
         """Return a host's variables. The task's `arguments` take precedence over all others.
 
         Raises:

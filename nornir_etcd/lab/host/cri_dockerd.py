@@ -156,8 +156,7 @@ class _CriMethods(NamedTuple):
 
     def container_status(self, request: Json) -> Json:
         finished = self._request("GET", f"/containers/{request['containerId']}/json")["State"]["FinishedAt"]
-        # Go prints up to nanoseconds, which Python 3.10 cannot parse. The kubelet's back-off needs only seconds.
-        seconds = int(dt.datetime.fromisoformat(f"{finished[:19]}+00:00").timestamp())
+        seconds = int(dt.datetime.fromisoformat(finished).timestamp())  # The kubelet's back-off needs no more.
         return {"status": {"finishedAt": str(seconds * 10**9)}}
 
     def stop_container(self, request: Json) -> None:

@@ -139,7 +139,7 @@ class LabKubelet:
 @functools.lru_cache
 def _read_pod(path: Path, content: bytes) -> HostPod | None:
     """Parse a manifest; return None if it is invalid. An unchanged file is parsed and reported only once."""
-    time_read = dt.datetime.now(dt.timezone.utc).isoformat()
+    time_read = dt.datetime.now(dt.UTC).isoformat()
     try:
         return parse_pod(content.decode(), str(path), socket.gethostname(), time_read)
     except (PodError, UnicodeDecodeError) as error:

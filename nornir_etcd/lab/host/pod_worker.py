@@ -199,7 +199,7 @@ class PodWorker(threading.Thread):
                 for container in self._list_newest_first("ListContainers", "containers"):
                     self._stop_container(container["id"])
                 self._stop_sandboxes(self._list_newest_first("ListPodSandbox", "items"))
-            except RuntimeCallError as error:  # noqa: PERF203 - a retry
+            except RuntimeCallError as error:
                 self._log_problem(error)
                 time.sleep(1)
             else:

@@ -3,11 +3,9 @@
 import re
 import zlib
 from collections.abc import Callable
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
-
-T = TypeVar("T")
 
 _END_MARKER = r"(\S+) (\d{1,3})"
 _GZIP_MARK = b"\x1f\x8b"  # RFC 1952, 2.3.1
@@ -28,7 +26,7 @@ class HostOutput(dict[str, CommandOutput]):
     def __missing__(self, name: str) -> CommandOutput:
         return CommandOutput(1, "", "")
 
-    def read(self, name: str, parse: Callable[[str], T], subject: str = "") -> Maybe[T]:
+    def read[T](self, name: str, parse: Callable[[str], T], subject: str = "") -> Maybe[T]:
         """Return the parsed content of a part; unknown, with the reason, if it is missing, failed or cannot be parsed.
 
         Args:

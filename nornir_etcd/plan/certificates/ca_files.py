@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 from dataclasses import replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import NamedTuple
 
 from nornir_etcd.model.member_state import MemberState
@@ -27,7 +27,7 @@ def is_new(member: MemberState) -> bool:
 
 def expected_ca_files(member: MemberState, state: ClusterState, store: StoreContent) -> dict[str, CaFile]:
     """Return the CA files to write on a host, by path: those that are missing or overwritten, or have expired."""
-    now = datetime.fromtimestamp(state.observation.taken_at, tz=timezone.utc)
+    now = datetime.fromtimestamp(state.observation.taken_at, tz=UTC)
     in_store = cas_in(store.known)
     files = {}
     for path, (content, reason) in _present_or_restored(member, state, store):

@@ -40,7 +40,7 @@ class _Signer(NamedTuple):
     needs_root: bool = True  # False for the hosts' CAs, because a host need not have their root
 
     @classmethod
-    def of(cls, store: StoreContent, now: datetime, renewal: Renewal) -> "_Signer":
+    def of(cls, store: StoreContent, now: datetime, renewal: Renewal) -> _Signer:
         """Return the CA that signs in the controller's folder."""
         ca, issuers = store.split_ca(store.trust.signer)
         return cls(None if store.ca.certificate is None else ca, now, renewal, issuers, not store.is_borrowed)

@@ -1,7 +1,7 @@
 """Checks for the dangers of stopping a whole machine."""
 
 from collections.abc import Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from itertools import combinations
 
 from nornir_etcd.exceptions import PkiError
@@ -39,14 +39,14 @@ def _boot_objection(fault: Maybe[Fault | None]) -> Objection | None:
 def expired_peer(question: Question) -> Objection | None:
     """Return an objection if a peer certificate has expired: open connections survive that, but new ones fail."""
     state = question.state
-    now = datetime.fromtimestamp(state.observation.taken_at, tz=timezone.utc)
+    now = datetime.fromtimestamp(state.observation.taken_at, tz=UTC)
     for member in state.on(state.healthy):
         pem = member.endpoint.served_peer
         if isinstance(pem, Unknown):
             pem = member.host.texts.get(member.paths.peer_certificate, "").encode()
         try:
             has_expired = describe(pem).not_after < now
-        except (PkiError, ValueError):  # `verify` reports a certificate that cannot be read.
+        except PkiError, ValueError:  # `verify` reports a certificate that cannot be read.
             continue
         if has_expired:
             reason = f"it would not come back: the peer certificate of {member.name} has expired"

@@ -103,14 +103,14 @@ class DeletedObject:
     is_terminating: bool = False
     is_late: bool = False
     is_taken_along: bool = False
-    earlier_states: tuple["DeletedObject", ...] = ()
+    earlier_states: tuple[DeletedObject, ...] = ()
 
     @property
     def is_provisional(self) -> bool:
         """Whether an older backup may have a better state: one from before the deletion began, or the chosen time."""
         return self.is_terminating or self.is_late
 
-    def skip(self, reason: str) -> "DeletedObject":
+    def skip(self, reason: str) -> DeletedObject:
         """Return a copy that is marked as not to be restored, for this reason."""
         return replace(self, stored=replace(self.stored, skipped=reason))
 

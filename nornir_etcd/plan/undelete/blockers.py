@@ -78,7 +78,7 @@ class TerminatingNamespace:
         A Pod's deletionTimestamp already includes its grace period.
         """
         due = metadata(body).get("deletionTimestamp") or metadata(self.body)["deletionTimestamp"]
-        return (self.now - datetime.fromisoformat(due.replace("Z", "+00:00"))).total_seconds() > OVERDUE_SECONDS
+        return (self.now - datetime.fromisoformat(due)).total_seconds() > OVERDUE_SECONDS
 
 
 class DeletionBlocker(NamedTuple):

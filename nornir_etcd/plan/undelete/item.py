@@ -92,19 +92,19 @@ class UndeleteItem:
     is_early: bool = False
     is_begun: bool = False
     needs: tuple[ObjectId, ...] = ()
-    if_accepted: "UndeleteItem | None" = field(default=None, repr=False)
+    if_accepted: UndeleteItem | None = field(default=None, repr=False)
 
-    def with_note(self, reason: str, remedy: str = "") -> "UndeleteItem":
+    def with_note(self, reason: str, remedy: str = "") -> UndeleteItem:
         """Return a copy with this reason and remedy appended to the existing ones."""
         reasons = filter(None, (self.reason, reason))
         remedies = filter(None, (self.remedy, remedy))
         return replace(self, reason="; ".join(reasons), remedy="; ".join(remedies))
 
-    def as_refused(self, reason: str, remedy: str = "") -> "UndeleteItem":
+    def as_refused(self, reason: str, remedy: str = "") -> UndeleteItem:
         """Return a copy in the state "refused": the object was requested, but cannot be restored."""
         return replace(self, state="refused", reason=reason, remedy=remedy)
 
-    def as_skipped(self, reason: str, remedy: str = "") -> "UndeleteItem":
+    def as_skipped(self, reason: str, remedy: str = "") -> UndeleteItem:
         """Return a copy in the state "left-out": the object is skipped on purpose."""
         return replace(self, state="left-out", reason=reason, remedy=remedy, body={})
 

@@ -100,7 +100,7 @@ def _leaf_values(part: object, path: _Path) -> Iterator[tuple[_Path, str]]:
     elif path[-1:] == (_APPLIED,):
         try:
             yield from _leaf_values(json.loads(str(part)), ())
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             yield path, str(part)
     elif part is not None and not isinstance(part, bool):
         yield path, str(part)

@@ -7,7 +7,7 @@ version joins the cluster, all members need a minimum patch release of the old o
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Literal, NamedTuple, TypeVar
+from typing import Literal, NamedTuple
 
 from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.answers import MemberStatus
@@ -17,8 +17,6 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.deployment.releases import reported_release
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
-
-T = TypeVar("T")
 
 ReleaseSeries = tuple[int, int]
 """A release series, such as (3, 5)."""
@@ -205,7 +203,7 @@ def _already_runs(member: MemberState, definition: str | None) -> bool:
     return is_expected and definition == member.definition and not member.awaits_start
 
 
-def _agreed_value(reports: Mapping[str, Maybe[T]]) -> Maybe[T]:
+def _agreed_value[T](reports: Mapping[str, Maybe[T]]) -> Maybe[T]:
     """Return the value that members report for their cluster; unknown, with a reason, if none does or they differ."""
     readable = {name: value for name, value in reports.items() if not isinstance(value, Unknown)}
     if len(set(readable.values())) > 1:

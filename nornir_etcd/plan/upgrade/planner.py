@@ -7,7 +7,7 @@ member is finished first.
 
 from collections.abc import Collection, Iterator
 from dataclasses import replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 from nornir_etcd.etcd.versions import parse_version, version_or_none
 from nornir_etcd.exceptions import argument
@@ -179,7 +179,7 @@ def _backup_steps(desired: DesiredState, state: ClusterState, *, started: bool) 
     """Return the step that saves a backup; none if this upgrade already has one, or no member can send its database."""
     now = desired.now
     # A backup from before the last change of any manifest belongs to an earlier upgrade.
-    changed = datetime.fromtimestamp(max(member.definition_mtime for member in state.members), tz=timezone.utc)
+    changed = datetime.fromtimestamp(max(member.definition_mtime for member in state.members), tz=UTC)
     max_age, since = (UPGRADE_WINDOW, now - UPGRADE_WINDOW) if started else (MAX_BACKUP_AGE, changed)
     host = snapshot_sender(state, {member.name for member in state.members})
     # Ignore backups from the future, which a wrong clock can cause.

@@ -1,6 +1,6 @@
 """The part of a report that has the result of a run for one cluster."""
 
-from enum import Enum
+from enum import StrEnum
 from typing import Annotated, Literal
 
 from pydantic import ConfigDict, Field
@@ -18,7 +18,7 @@ from nornir_etcd.report.refusal import RefusalReport
 from nornir_etcd.report.usage.model import UsageReport
 
 
-class Outcome(str, Enum):
+class Outcome(StrEnum):
     """The result of a run for one cluster."""
 
     UNCHANGED = "unchanged"  # There was nothing to change.

@@ -1,7 +1,7 @@
 """The part of a report that has the result of a check: a finding, with its severity, waiver and cause."""
 
 from datetime import date
-from enum import Enum
+from enum import StrEnum
 from typing import Annotated
 
 from pydantic import Field
@@ -10,7 +10,7 @@ from nornir_etcd.report.part import Part, Time
 from nornir_etcd.util.escape import escape_controls
 
 
-class Severity(str, Enum):
+class Severity(StrEnum):
     """The severity of a finding. `unknown`: the check could not run, which is never ok. `advice` is no problem."""
 
     OK = "ok"

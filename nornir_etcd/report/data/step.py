@@ -1,6 +1,6 @@
 """The part of a report that describes one step of the plan, and its result."""
 
-from enum import Enum
+from enum import StrEnum
 from typing import Annotated
 
 from pydantic import Field
@@ -17,7 +17,7 @@ TEST_RESTORE_ACTION = "prove-backup"
 MAX_TITLE_CHARACTERS = 60
 
 
-class StepStatus(str, Enum):
+class StepStatus(StrEnum):
     """The result of a step in the plan."""
 
     PLANNED = "planned"  # The steps of a dry run keep this status.

@@ -6,7 +6,7 @@ its size. Each member has a shape besides its colour, because not everybody sees
 
 import math
 from collections.abc import Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from itertools import groupby
 from typing import NamedTuple
 
@@ -148,4 +148,4 @@ def _election_text(election: Election) -> str:
 
 
 def _in_utc(when: datetime) -> str:
-    return moment(when.astimezone(timezone.utc))
+    return moment(when.astimezone(UTC))

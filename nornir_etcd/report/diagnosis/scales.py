@@ -1,7 +1,7 @@
 """The axes of the timeline: round values for their labels, and the position of a value between their ends."""
 
 import math
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import NamedTuple
 
 from nornir_etcd.report.data.diagnosis import Timeline, Track
@@ -18,7 +18,7 @@ _STEP_SECONDS = (
     *(unit * count for unit in (1, MINUTE) for count in (1, 2, 5, 10, 15, 30)),
     *(HOUR * count for count in (1, 2, 3, 6, 12)),
 )
-_EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
+_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 class ValueScale(NamedTuple):

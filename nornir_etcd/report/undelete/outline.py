@@ -10,7 +10,7 @@ import shlex
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from itertools import chain, zip_longest
-from typing import Literal, NamedTuple, TypeVar
+from typing import Literal, NamedTuple
 
 from nornir_etcd.report.commands import command_parts
 from nornir_etcd.report.data.cluster import ClusterData
@@ -31,7 +31,6 @@ MAX_ROUTINE_NAMES = 3
 """The most names in a line of routine objects, such as objects that came back without a remark."""
 
 _STATES = ("planned", "created", "written", "deleted", "left-out", "exists")
-_Value = TypeVar("_Value")
 
 
 class ResourceLine(NamedTuple):
@@ -97,8 +96,8 @@ def other_groups(cluster: ClusterData, detail: Detail) -> list[Group]:
     return groups
 
 
-def _group_by(values: Iterable[_Value], key: Callable[[_Value], Hashable]) -> list[list[_Value]]:
-    groups: dict[Hashable, list[_Value]] = {}
+def _group_by[Value](values: Iterable[Value], key: Callable[[Value], Hashable]) -> list[list[Value]]:
+    groups: dict[Hashable, list[Value]] = {}
     for value in values:
         groups.setdefault(key(value), []).append(value)
     return list(groups.values())

@@ -1,7 +1,7 @@
 """Describes when objects were deleted, and how old their recovered content is. All times are in UTC."""
 
 from collections.abc import Iterable, Iterator, Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from nornir_etcd.report.data.objects import FormerState, ObjectReport
 from nornir_etcd.report.figures import MINUTE, epoch
@@ -9,7 +9,7 @@ from nornir_etcd.report.figures import MINUTE, epoch
 
 def in_utc(when: datetime) -> datetime:
     """Convert a time to UTC. A time without a zone is taken as UTC."""
-    return when.astimezone(timezone.utc) if when.tzinfo else when.replace(tzinfo=timezone.utc)
+    return when.astimezone(UTC) if when.tzinfo else when.replace(tzinfo=UTC)
 
 
 def deletion_batches(rows: Iterable[ObjectReport]) -> Iterator[list[ObjectReport]]:

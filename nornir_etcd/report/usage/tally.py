@@ -34,7 +34,7 @@ class _Sum:
         self.busiest: StoredKey = (b"", 0, 0, 0, "")
         self.groups: dict[str, _Sum] = {}
 
-    def add(self, other: "_Sum") -> None:
+    def add(self, other: _Sum) -> None:
         self.key_count += other.key_count
         self.size += other.size
         self.former_revisions += other.former_revisions
@@ -52,7 +52,7 @@ class _Sum:
             if former_size > self.busiest[3]:
                 self.busiest = stored
 
-    def group(self, name: str, limit: int) -> "_Sum":
+    def group(self, name: str, limit: int) -> _Sum:
         """Return the subgroup with this name, and create it if needed.
 
         To limit memory, small subgroups are merged first. Keys arrive sorted, so a finished subgroup stays complete.
@@ -64,7 +64,7 @@ class _Sum:
             self.groups[name] = _Sum()
         return self.groups[name]
 
-    def keep_largest(self, limit: int, spared: Container[str] = ()) -> list[tuple[str, "_Sum"]]:
+    def keep_largest(self, limit: int, spared: Container[str] = ()) -> list[tuple[str, _Sum]]:
         """Merge all subgroups but the `limit` largest and the `spared` into "(other)", and return the subgroups."""
         merged = self.groups.pop(OTHER, _Sum())
         ranked = sorted(self.groups.items(), key=lambda pair: (-pair[1].size - pair[1].former_size, pair[0]))
@@ -152,7 +152,7 @@ class UsageTally:
         names = self._name_fields([group for group, _ in groups])
         resources = [
             ResourceUsage(
-                **sums.fields("") | names[group],
+                **dict[str, Any](sums.fields("") | names[group]),
                 namespaces=sums.shares(MAX_LISTED_NAMESPACES),
                 busiest=_key_usage(sums.busiest) if sums.former_size else None,
             )

@@ -1,6 +1,6 @@
 """Counts what fills the database of a running cluster."""
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
@@ -64,7 +64,7 @@ def _live_usage(situation: Situation) -> UsageReport:
         RemoteError: the tunnel to the member cannot be opened.
     """
     member = member_to_read(situation.state, situation.run.scope)
-    now = datetime.now(tz=timezone.utc)
+    now = datetime.now(tz=UTC)
     client = etcd_client(situation.nr.inventory.hosts[member.name], situation.nr.config, member)
     timeout = member.settings.etcd_timeout * PAGE_TIMEOUT_FACTOR
     status = member_status(client, timeout=timeout)

@@ -2,7 +2,7 @@
 
 import sys
 from collections.abc import Callable, Mapping, Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from functools import partial
 from typing import Any, Literal, NamedTuple, get_args
 
@@ -171,7 +171,7 @@ def _save_and_test(night: _NightlyRun) -> tuple[list[ClusterReport], Fault | Non
 
 def _record_of(night: _NightlyRun, skipped: Fault | None, compared: ClusterReport | None = None) -> NightRecord:
     """Return the record of this run. It keeps the last comparison of the members' data if this run has made none."""
-    now = datetime.now(tz=timezone.utc)
+    now = datetime.now(tz=UTC)
     last = read_night(night.nr, night.cluster)
     return NightRecord(
         at=now,
@@ -219,7 +219,7 @@ def _maintain_and_renew(
     if night.should_run("renew") and night.cluster.has_mutual_tls:
         settings = night.cluster.members[0].settings
         decision = decide_renewal(
-            state, problem or reason_not_to_change(state, reports), settings, datetime.now(tz=timezone.utc)
+            state, problem or reason_not_to_change(state, reports), settings, datetime.now(tz=UTC)
         )
         notes.append(decision.note)
         if decision.runs:

@@ -2,7 +2,7 @@
 
 import threading
 import time
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
@@ -31,7 +31,7 @@ def run_nightly_test_restore(
     report = ClusterReport(name=cluster.name, outcome=Outcome.PLANNED, members=[], plan=[TEST_RESTORE_STEP])
     if run.dry_run:
         return report, None
-    started_at = datetime.now(tz=timezone.utc)
+    started_at = datetime.now(tz=UTC)
     start = time.monotonic()
     error = ""
     notes = []

@@ -1,7 +1,7 @@
 """Counts what fills a backup, a snapshot or a copy of a database. No host or member is contacted."""
 
 from collections.abc import Callable, Mapping
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -76,7 +76,7 @@ def file_usage(nr: Nornir | None, path: Path, overrides: Mapping[str, str], even
     Raises:
         BackupError: the file is damaged or of another kind, or cannot be read.
     """
-    started = datetime.now(tz=timezone.utc)
+    started = datetime.now(tz=UTC)
     listeners = (getattr(processor, "show_event", None) for processor in (nr.processors if nr else ()))
     announce = Announcer(broadcast_to(events, *listeners), "usage")
     name = escape_controls(f"file {path}")
@@ -88,10 +88,10 @@ def file_usage(nr: Nornir | None, path: Path, overrides: Mapping[str, str], even
         identities = partial(identities_of, nr, overrides)
         with open_snapshot(path, name, identities, begin(status.st_size)) as snapshot:
             written = (snapshot.path if path.is_dir() and snapshot.path.is_relative_to(path) else path).stat().st_mtime
-            usage = _count_snapshot(snapshot, name, datetime.fromtimestamp(written, timezone.utc), begin)
+            usage = _count_snapshot(snapshot, name, datetime.fromtimestamp(written, UTC), begin)
     announce("run-finished", status="0")
     clusters = [ClusterReport(name=cluster, outcome=Outcome.CHECKED, members=[], usage=usage)]
-    now = datetime.now(tz=timezone.utc)
+    now = datetime.now(tz=UTC)
     return Report(
         tool=tool_and_version(), runbook="usage", dry_run=False, started_at=started, finished_at=now, clusters=clusters
     )

@@ -4,7 +4,7 @@ import shutil
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import AbstractContextManager, ExitStack, closing, suppress
 from dataclasses import dataclass, field, replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from functools import cache, partial
 from pathlib import Path
 
@@ -105,7 +105,7 @@ def undelete_command(
     for name, value in {"to_folder": to_folder, "at": at, "exclude": exclude}.items():
         if value and not targets:
             raise InventoryError(f"{argument(name)}: name the namespace or the objects to bring back")
-    time = chosen_time(at, datetime.now(timezone.utc))
+    time = chosen_time(at, datetime.now(UTC))
     saved = Path(source).expanduser() if source and not names_backup(source) else source or None
     folder = Path(to_folder).expanduser() if to_folder else None
     planner = Planner(

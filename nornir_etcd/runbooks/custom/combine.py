@@ -1,7 +1,7 @@
 """Combines the results of plain `nr.run` calls into one report."""
 
 from collections.abc import Iterable, Iterator, Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from nornir.core import Nornir
 from nornir.core.task import AggregatedResult
@@ -42,7 +42,7 @@ def combine_results(
     selected = [cluster for cluster in clusters if any(host.name in names for host in cluster.hosts)]
     dry_run = bool(nr.data.dry_run)
     reports = [_cluster_report(cluster, results, dry_run=dry_run) for cluster in selected]
-    now = datetime.now(tz=timezone.utc)
+    now = datetime.now(tz=UTC)
     return Report(
         tool=tool_and_version(),
         runbook=name,

@@ -1,6 +1,7 @@
 """`@runbook`: turns a function for one cluster into a runbook with the options and the report of a command."""
 
 import sys
+from annotationlib import Format
 from collections.abc import Callable
 from inspect import (
     Parameter,
@@ -131,7 +132,7 @@ def _make_runbook(
         common.setdefault("accept_unknown", _parameters(_changing_signature)["accept_unknown"])
     parameters = Signature([*common.values(), *user_parameters.values()], return_annotation="Report")
 
-    def run(nr: "Nornir", **arguments: Any) -> "Report":
+    def run(nr: "Nornir", **arguments: Any) -> Report:
         from nornir_etcd.runbooks.custom.sequence import RunbookCall, run_runbook  # noqa: PLC0415 - loads Nornir
 
         parameters.bind(nr, **arguments)  # This raises TypeError for wrong arguments, like any call.
@@ -186,14 +187,10 @@ def _user_parameters(steps: Steps, taken: set[str]) -> dict[str, Parameter]:
 
 def _signature(steps: Steps) -> Signature:
     """Return the signature of a user's function, even if a name in it is only imported for the type checker."""
-    if sys.version_info >= (3, 14):
-        from annotationlib import Format  # noqa: PLC0415 - new in Python 3.14
-
-        try:
-            return signature(steps)
-        except NameError:  # Annotations are evaluated at their first use (PEP 649).
-            return signature(steps, annotation_format=Format.STRING)
-    return signature(steps)
+    try:
+        return signature(steps)
+    except NameError:  # Annotations are evaluated at their first use (PEP 649).
+        return signature(steps, annotation_format=Format.STRING)
 
 
 def _as_option(steps: Steps, parameter: Parameter) -> Any:

@@ -67,7 +67,7 @@ def on_all_hosts(session: RunbookSession, call: TaskCall) -> AggregatedResult:
     return results
 
 
-def turns_of_hosts(session: RunbookSession, is_done: Callable[[str], bool]) -> Generator[MemberTurn, None, None]:
+def turns_of_hosts(session: RunbookSession, is_done: Callable[[str], bool]) -> Generator[MemberTurn]:
     """Yield the turn of each selected member that is not done, when the gate has allowed it."""
     session.before_change("one_at_a_time")
     situation = _observe_and_guard(session)
@@ -194,7 +194,7 @@ def _hold_locks(session: RunbookSession, situation: Situation, locks: Locks) -> 
                 session.applied.notes += session.locks.notes
                 situation.announce("locked")
                 stack.enter_context(_recorded(session, Recording(situation, session.locks)))
-            except LocksRefused as error:  # noqa: PERF203 - it waits for seconds anyway
+            except LocksRefused as error:
                 if monotonic() >= deadline or session.run.interrupted():
                     raise session.refuse(*Refusal.all_of("lock.failed", error)) from error
                 sleep(LOCK_RETRY_SECONDS)

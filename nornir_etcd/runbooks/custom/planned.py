@@ -52,7 +52,7 @@ class PlannedCommand:
         if refusal := next(filter(None, map(ahead.move_to, calls_ahead())), None):
             raise session.refuse(refusal)
         nr = session.resources.enter_context(nornir_of(command, session.nr, session.inventory, cluster, run))
-        self._stops: Generator[Stop, None, None] | None = None
+        self._stops: Generator[Stop] | None = None
         self._stop = Stop(())  # This is the stop at which the command waits.
         self._has_steps_left = command.plans is not None
         self._has_looped = False
@@ -88,7 +88,7 @@ class PlannedCommand:
             self._run_while(lambda: not self._is_ahead(SUBJECTS))
         self._run_while(lambda: task is None or self._is_ahead(WORK[task]))
 
-    def turns(self) -> Generator[MemberTurn, None, None]:
+    def turns(self) -> Generator[MemberTurn]:
         """Carry out the remaining steps, and yield each member's turn before the steps that disturb that member.
 
         Those steps run when the caller calls `apply_turn`, or else when it asks for the next turn. If the caller leaves
@@ -139,7 +139,7 @@ class PlannedCommand:
     def _is_ahead(self, work: Collection[object]) -> bool:
         return any(piece in work for piece in self._stop.ahead)
 
-    def _begin(self, stops: Generator[Stop, None, None]) -> None:
+    def _begin(self, stops: Generator[Stop]) -> None:
         session = self._session
         session.finish_plans()
         session.unfinished_plans.append(self.finish)
@@ -162,7 +162,7 @@ class PlannedCommand:
             for _ in self._turns():
                 pass
 
-    def _turns(self) -> Generator[MemberTurn, None, None]:
+    def _turns(self) -> Generator[MemberTurn]:
         session = self._session
         self._has_looped = True
         if self._command.plans is None:
@@ -225,12 +225,12 @@ class PlannedCommand:
             session.locks = None if session.run.dry_run else self._change.locks
             session.is_stopped |= applied.stopped and not session.has_failed
 
-    def _read_and_check(self, readings: Generator[Stop, None, Any]) -> Generator[Stop, None, None]:
+    def _read_and_check(self, readings: Generator[Stop, None, Any]) -> Generator[Stop]:
         situation = yield from readings
         report = yield from check_and_report(self._command, ClusterProgress(situation))
         add_report(self._session, self._command, report)
 
-    def _apply_and_check(self) -> Generator[Stop, None, None]:
+    def _apply_and_check(self) -> Generator[Stop]:
         session = self._session
         session.end_steps()
         try:

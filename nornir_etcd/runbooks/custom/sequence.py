@@ -4,7 +4,7 @@ import logging
 import traceback
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -145,7 +145,7 @@ def _final_report(session: RunbookSession) -> ClusterReport:
         if session.first_state is not None and not session.has_failed:
             situation = reread_if_degraded(Command(session.run.name), session.first_state, situation)
             degradation = harm(session.first_state, situation.state)
-        now = datetime.now(tz=timezone.utc)
+        now = datetime.now(tz=UTC)
         members = member_reports(session.cluster, situation.observation, changed=(), now=now)
         incidents = find_incidents(session.first_state, situation.state) if session.first_state else []
         name = session.cluster.name

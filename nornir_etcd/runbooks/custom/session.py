@@ -3,7 +3,7 @@
 from collections.abc import Callable, Generator, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 from weakref import WeakSet
 
 from nornir.core import Nornir
@@ -21,9 +21,6 @@ from nornir_etcd.report.model import REBOOT, TASK, ClusterReport, Outcome, StepR
 from nornir_etcd.report.parts import outcome_of_tasks
 from nornir_etcd.report.refusal import refusal_fields
 from nornir_etcd.runbooks.custom.source import is_clean_up
-
-_Turn = TypeVar("_Turn")
-_Member = TypeVar("_Member")
 
 
 class RunbookEnded(BaseException):
@@ -108,7 +105,7 @@ class RunbookSession:
     is_stale: bool = False
     _failures_before_clean_up: int | None = None
     _step_ids: set[str] = field(default_factory=set)
-    _loops: "WeakSet[Generator[Any, None, None]]" = field(default_factory=WeakSet)
+    _loops: WeakSet[Generator[Any]] = field(default_factory=WeakSet)
 
     @property
     def selected(self) -> list[str]:
@@ -259,10 +256,10 @@ class RunbookSession:
         self.add_part(self.part(Outcome.REFUSED, **refusal_fields(refusals, self.cluster.name)))
         return RunbookEnded()
 
-    def loop(self, turns: Generator[_Turn, None, None], member_of: Callable[[_Turn], _Member]) -> Iterator[_Member]:
+    def loop[Member, Turn](self, turns: Generator[Turn], member_of: Callable[[Turn], Member]) -> Iterator[Member]:
         """Return the iterator for a user's `for` loop. After a `break`, Python closes it, which releases the locks."""
 
-        def members() -> Generator[_Member, None, None]:
+        def members() -> Generator[Member]:
             with closing(turns):
                 for turn in turns:
                     yield member_of(turn)

@@ -75,7 +75,7 @@ def _nodes(frame: FrameType) -> list[ast.AST]:
 def _function_nodes(source: str, first_line: int) -> list[ast.AST]:
     try:
         functions = [node for node in ast.walk(ast.parse(source)) if isinstance(node, ast.FunctionDef)]
-    except (SyntaxError, ValueError):  # The file has been edited since its import.
+    except SyntaxError, ValueError:  # The file has been edited since its import.
         return []
     matching = (node for node in functions if _first_line(node) == first_line)
     return [node for function in matching for node in ast.walk(function)]

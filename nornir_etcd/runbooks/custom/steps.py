@@ -2,7 +2,7 @@
 
 import time
 from collections.abc import Callable
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import NamedTuple
 
 from nornir_etcd.exceptions import NornirEtcdError, one_line
@@ -23,7 +23,7 @@ def carry_out(session: RunbookSession, step: StepReport, work: Callable[[], Step
     """Call `work` between the step's events, and add the step to the report. An error of this package fails it."""
     announce = session.run.announcer(session.cluster)
     announce("step-started", host=step.host, step=step.id)
-    started_at = datetime.now(tz=timezone.utc)
+    started_at = datetime.now(tz=UTC)
     start = time.monotonic()
     try:
         end = work()

@@ -4,7 +4,7 @@ import json
 import logging
 import time
 from collections.abc import Callable, Mapping, Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -140,7 +140,7 @@ def _run(session: RunbookSession, call: TaskCall, steps: dict[str, StepReport], 
     def run_timed(task: Task) -> Result:
         step = steps[task.host.name]
         announce("step-started", host=step.host, step=step.id)
-        started_at = datetime.now(tz=timezone.utc)
+        started_at = datetime.now(tz=UTC)
         start = time.monotonic()
         with in_runbook(scope):
             result = _call_task(call, task, arguments)
@@ -204,7 +204,7 @@ def _as_text(value: object) -> str:
     if isinstance(value, dict | list):
         try:
             return json.dumps(value, indent=2, ensure_ascii=False, default=str)
-        except (TypeError, ValueError):  # The value has keys that JSON does not allow, or contains itself.
+        except TypeError, ValueError:  # The value has keys that JSON does not allow, or contains itself.
             return str(value)
     return str(value)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from contextlib import AbstractContextManager, ExitStack
@@ -11,7 +11,6 @@ if TYPE_CHECKING:
     from nornir_etcd.lab.node import Node
     from tests.lab.slowness.stage import Stage
 
-Value = TypeVar("Value")
 RESOURCES = ("pods", "configmaps", "secrets", "events", "replicasets", "jobs")
 NAMESPACES = ("shop", "billing", "monitoring", "staging", "search")
 PROGRAMS = ("importer", "indexer", "transcoder", "log-shipper", "report-job")
@@ -40,7 +39,7 @@ class Scene(NamedTuple):
     def pid(self) -> int:
         return self.stage.pid(self.victim)
 
-    def keep(self, change: AbstractContextManager[Value]) -> Value:
+    def keep[Value](self, change: AbstractContextManager[Value]) -> Value:
         """Make a change that lasts as long as the cause."""
         return self.undo.enter_context(change)
 

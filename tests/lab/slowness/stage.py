@@ -9,7 +9,7 @@ import json
 import time
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import grpc
 from etcd3.etcdrpc import rpc_pb2
@@ -28,7 +28,6 @@ if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
     from tests.lab.workspace import Workspace
 
-Value = TypeVar("Value")
 ORDINARY_LOAD = Load("write-or-read", "/registry/leases/kube-node-lease/", keys=10, size=300, interval=0.15)
 SETTLE_SECONDS = 90
 SMALL_DATABASE_BYTES = 4 * 2**20
@@ -139,13 +138,13 @@ def stage(workspace: Workspace) -> Iterator[Stage]:
         yield staged
 
 
-def patiently(attempt: Callable[[], Value]) -> Value:
+def patiently[Value](attempt: Callable[[], Value]) -> Value:
     """Repeat a function until its requests and assertions succeed."""
     deadline = time.monotonic() + SETTLE_SECONDS
     while True:
         try:
             return attempt()
-        except (grpc.RpcError, AssertionError):
+        except grpc.RpcError, AssertionError:
             if time.monotonic() > deadline:
                 raise
         time.sleep(0.2)

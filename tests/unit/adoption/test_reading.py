@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import shlex
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING, cast
 
 from nornir_etcd.adoption.host_facts import POD, UNIT, EtcdProcess, FactRows, HostFacts
@@ -79,7 +79,7 @@ def test_the_files_of_any_other_container_are_found_through_its_mounts() -> None
 
 
 def test_certificates_and_keys_are_copied_without_what_surrounds_them() -> None:
-    now = datetime.now(timezone.utc)
+    now = datetime.now(UTC)
     authority = make_authority("etcd", now=now)
     leaf = issue(authority, client_request("admin"), now=now)
     key = "\ufeffBag Attributes\n" + leaf.key_pem.decode().replace("\n", "\r\n")

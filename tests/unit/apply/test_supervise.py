@@ -21,7 +21,7 @@ def has_ended(pid):
     """An orphan may stay a zombie, if nobody waits for it."""
     try:
         return Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2].startswith("Z")
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return True
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import random
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Any
 
 import pyrage
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from nornir_etcd.backups.store import Store
 
-TIME = datetime(2026, 1, 2, 3, 4, 5, tzinfo=timezone.utc)
+TIME = datetime(2026, 1, 2, 3, 4, 5, tzinfo=UTC)
 CA_KEY = "hosts/node-1/etc/kubernetes/pki/ca.key"
 
 

@@ -10,6 +10,7 @@ import struct
 import tarfile
 import tempfile
 import zipfile
+from compression import zstd as zstd_library
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -18,7 +19,6 @@ import pyrage
 
 from nornir_etcd.backups.snapshot import open_snapshot
 from nornir_etcd.etcd.database import BIG_ENDIAN, _fnv
-from nornir_etcd.util.zstd import zstd as zstd_library
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING
 
 import pytest
@@ -89,7 +89,7 @@ def test_a_restored_cluster_on_the_same_hosts_is_the_same(store: FolderStore) ->
 
 
 def test_what_an_interrupted_run_left_is_removed_when_it_is_old(store: FolderStore) -> None:
-    now = Backup("east", datetime.now(tz=timezone.utc))
+    now = Backup("east", datetime.now(tz=UTC))
     old = Backup("east", TIME.replace(year=2025))
     for one in (now, old):
         store.put(one.archive(encrypted=True), b"")

@@ -3,6 +3,7 @@
 import io
 import subprocess
 import tarfile
+from compression import zstd
 from contextlib import nullcontext
 
 import pytest
@@ -23,7 +24,6 @@ from nornir_etcd.model.cluster import load_clusters
 from nornir_etcd.settings import HostVariables
 from nornir_etcd.settings.load import WORKSPACE
 from nornir_etcd.unknown import Unknown
-from nornir_etcd.util.zstd import zstd
 from nornir_etcd.workspace import create_workspace
 from tests.mentions import Mentions
 from tests.unit.backups.samples import CA_KEY, database, key_file, manifest

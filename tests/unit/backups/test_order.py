@@ -1,6 +1,6 @@
 """Backups with wrong dates are put in order, and those that are still needed outlast the retention policy."""
 
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -13,7 +13,7 @@ from nornir_etcd.model.backup_manifest import KeyMark, KeySample, LineageRecord,
 from nornir_etcd.model.lineage import LineageBreak, split_into_lineages
 from tests.unit.backups.samples import manifest
 
-NOW = datetime.now(timezone.utc).replace(microsecond=0)
+NOW = datetime.now(UTC).replace(microsecond=0)
 ONLY_THE_LAST = RetentionPolicy(1, 0, 0, 0)
 
 
@@ -39,7 +39,7 @@ def pruned(store):
 
 
 def passes(store, backup):
-    catalogue.save_test_restore_result(store, backup, RestoreTestResult(at=datetime.now(timezone.utc), seconds=1))
+    catalogue.save_test_restore_result(store, backup, RestoreTestResult(at=datetime.now(UTC), seconds=1))
 
 
 def fails(store, backup, kind):

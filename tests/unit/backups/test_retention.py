@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta, timezone
 from random import Random
 
 import pytest
@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from nornir_etcd.backups.retention import RetentionPolicy, expired_backups
 from nornir_etcd.model.backup_manifest import Backup
 
-START = datetime(2026, 1, 5, tzinfo=timezone.utc)  # a Monday
+START = datetime(2026, 1, 5, tzinfo=UTC)  # a Monday
 NONE = RetentionPolicy(last=0, hourly=0, daily=0, weekly=0)
 
 backups = st.sets(st.integers(0, 24 * 60 * 60)).map(lambda minutes: [at(minutes / 60) for minutes in sorted(minutes)])

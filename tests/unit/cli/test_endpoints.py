@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -25,7 +25,7 @@ from tests.mentions import Mentions
 if TYPE_CHECKING:
     from nornir_etcd.model.cluster import Cluster
 
-NOW = datetime.now(tz=timezone.utc)
+NOW = datetime.now(tz=UTC)
 AUTHORITY = make_authority("example CA", now=NOW - timedelta(days=400))
 
 

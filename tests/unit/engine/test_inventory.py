@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -14,7 +14,7 @@ from nornir_etcd.pki.authority import make_authority
 if TYPE_CHECKING:
     from pathlib import Path
 
-ONE, TWO = (make_authority(name, now=datetime.now(timezone.utc)).pem for name in ("one", "two"))
+ONE, TWO = (make_authority(name, now=datetime.now(UTC)).pem for name in ("one", "two"))
 
 
 def trusted(folder: Path, extras: dict[str, Any] | None = None) -> bytes | None:

@@ -287,8 +287,7 @@ def test_a_script_has_its_parameters_as_options_also_on_workers(tmp_path: Path, 
 @pytest.mark.costly
 def test_a_script_may_import_a_name_only_for_the_type_checker(tmp_path: Path) -> None:
     script = SCRIPT.replace("import Run, runbook", "import runbook")
-    if sys.version_info >= (3, 14):
-        script = script.replace("from __future__ import annotations", "")
+    script = script.replace("from __future__ import annotations", "")
     (write_fleet(tmp_path, [""]) / "own.py").write_text(script)
     done = run(sys.executable, "own.py", "--source", "a/b", "--count", "-3", cwd=tmp_path)
     assert (done.code, done.err) == (0, ""), done.out

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import subprocess
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 import pytest
 from hypothesis import given
@@ -16,7 +16,7 @@ from nornir_etcd.util.shell_scripts import load_scripts
 from tests.effort import examples
 from tests.unit.etcd.log_samples import line
 
-AT = datetime(2026, 12, 25, 18, 22, 37, tzinfo=timezone.utc)
+AT = datetime(2026, 12, 25, 18, 22, 37, tzinfo=UTC)
 LOST = "peer became inactive (message send to peer failed)"
 REACHED = "peer became active"
 

@@ -70,7 +70,7 @@ def _lists_containers(runtime: str, text: str) -> bool:
             return count == len(rows) and all(
                 _is_container(row["container"], row.get("id"), row.get("state"), _DOCKER_STATES) for row in rows
             )
-    except (ValueError, LookupError, TypeError, RecursionError):
+    except ValueError, LookupError, TypeError, RecursionError:
         return False
     names = {line.partition("=")[0] for line in text.splitlines() if "=" in line}
     return {"InvocationID", "ActiveState", "SubState"} <= names

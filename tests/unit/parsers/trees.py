@@ -111,7 +111,7 @@ def _changed_json(content: bytes, chance: Random) -> bytes | None:
         new = _other(parent[key], chance, texts)
         parent[key] = _MARK
         return json.dumps(root[0]).replace(f'"{_MARK}"', new).encode()
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
 
 

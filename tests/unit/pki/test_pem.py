@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from codecs import BOM_UTF8, BOM_UTF16_BE, BOM_UTF16_LE
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 import pytest
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
     OpenSsl = Callable[..., str]
 
-NOW = datetime.now(timezone.utc)
+NOW = datetime.now(UTC)
 AUTHORITY = intermediate(make_authority("root", now=NOW), "middle", now=NOW)
 LEAF = issue(AUTHORITY, client_request("client"), now=NOW)
 ENCODINGS: dict[str, tuple[bytes, str]] = {

@@ -70,7 +70,7 @@ def desired(state: ClusterState, command: Command) -> DesiredState:
     for each in state.members:
         try:
             texts[each.name] = expected_text(each, state.cluster, templates={}, trusted=None, members=state.members)
-        except Uneditable as error:  # noqa: PERF203 - a few hosts
+        except Uneditable as error:
             texts[each.name] = each.definition or ""
             faults[each.name] = error.fault
     return desired_by(command, state.cluster, texts, frozenset(texts), NOW)._replace(uneditable=faults)

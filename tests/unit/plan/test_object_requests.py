@@ -2,7 +2,7 @@
 
 import json
 import shlex
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 import pytest
 from hypothesis import given
@@ -15,7 +15,7 @@ from nornir_etcd.plan.undelete.accident import SAME_COMMAND, command_start
 from nornir_etcd.plan.undelete.commands import undelete_command
 from nornir_etcd.plan.undelete.request import UndeleteTarget, chosen_time, parse_targets
 
-NOW = datetime(2027, 1, 2, 9, 30, tzinfo=timezone.utc)
+NOW = datetime(2027, 1, 2, 9, 30, tzinfo=UTC)
 
 
 @pytest.mark.parametrize("name", ["Team Leads", "a, b", "it's $(me)", "system:node"])

@@ -1,6 +1,6 @@
 """What `undelete` refuses and asks. tests/kubernetes/test_terminating.py runs the commands of the remedies."""
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from types import SimpleNamespace
 from typing import Any
 
@@ -31,7 +31,7 @@ def deleted(**fields: object) -> Body:
 def advice(objects: dict[ObjectId, Body], minute: int = 1, error: str = "") -> str:
     condition = {"type": "NamespaceDeletionContentFailure", "status": str(bool(error)), "message": error}
     body = deleted(name="shop") | {"status": {"conditions": [condition]}}
-    now = datetime(2026, 1, 1, 0, minute, tzinfo=timezone.utc)
+    now = datetime(2026, 1, 1, 0, minute, tzinfo=UTC)
     return "\n".join(map("; ".join, deletion_blockers(TerminatingNamespace(body, now, Catalogue(), objects))))
 
 

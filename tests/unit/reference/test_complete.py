@@ -3,7 +3,7 @@
 import inspect
 import re
 from dataclasses import fields
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import get_args
 
 import pytest
@@ -83,7 +83,7 @@ def test_the_defaults_of_the_page_can_be_written_into_an_inventory() -> None:
 
 
 def test_nightly_backups_are_kept_as_the_page_says() -> None:
-    first = datetime(2026, 1, 1, 4, tzinfo=timezone.utc)
+    first = datetime(2026, 1, 1, 4, tzinfo=UTC)
     nightly = [Backup("a", first + timedelta(days=days)) for days in range(100)]
     expired = expired_backups(nightly, [nightly[3]], RetentionPolicy.from_settings(settings.default_settings()))
     assert set(nightly[-settings.HOURLY :]).isdisjoint(expired)

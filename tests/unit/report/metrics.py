@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import date, datetime, timezone
+from datetime import UTC, date, datetime
 from typing import Any
 
 from prometheus_client.parser import text_string_to_metric_families
@@ -21,7 +21,7 @@ from tests.unit.report import samples
 
 Samples = dict[tuple[str, frozenset[tuple[str, str]]], float]
 WAIVER = Waiver(reason="known", until=date(2027, 1, 1))
-NOT_AFTER = datetime(2027, 11, 22, 13, 0, 0, tzinfo=timezone.utc)
+NOT_AFTER = datetime(2027, 11, 22, 13, 0, 0, tzinfo=UTC)
 FIGURES = {
     "db_size": ("db_size_bytes", 20480),
     "db_size_in_use": ("db_in_use_bytes", 4096),

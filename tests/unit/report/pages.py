@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import date, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, timedelta
 from typing import Any
 
 from nornir_etcd.report.model import (
@@ -239,8 +239,8 @@ def hostile() -> Report:
                 subject=EVIL,
                 issuer=EVIL,
                 serial=EVIL,
-                not_before=datetime(1, 1, 1, tzinfo=timezone.utc),
-                not_after=datetime(9999, 12, 31, tzinfo=timezone.utc),
+                not_before=datetime(1, 1, 1, tzinfo=UTC),
+                not_after=datetime(9999, 12, 31, tzinfo=UTC),
             )
         ],
     )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import date, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, timedelta
 from typing import TYPE_CHECKING, Any
 
 from nornir_etcd.model.definition import definition_diff
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     Maker = Callable[[], Report]
 
-STARTED = datetime(2026, 11, 22, 13, 0, 0, tzinfo=timezone.utc)
+STARTED = datetime(2026, 11, 22, 13, 0, 0, tzinfo=UTC)
 MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
 HOSTS = {"master-1": "10.88.0.11", "master-2": "10.88.0.12", "master-3": "10.88.0.13"}
 IMAGE = "registry.ikubeops.local/ikubeops/etcd:3.5.16-0"

@@ -1,6 +1,6 @@
 """A headline says what was done, and never more than that."""
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -78,7 +78,7 @@ def test_a_host_with_several_certificates_is_not_counted_as_one_certificate() ->
 
 
 def test_without_work_it_says_when_a_renewal_is_due() -> None:
-    due = datetime(2027, 11, 26, 12, tzinfo=timezone.utc)
+    due = datetime(2027, 11, 26, 12, tzinfo=UTC)
     assert headline(cluster([], Outcome.UNCHANGED, renewal_due_at=due))[1].startswith(
         "nothing is due before 2027-11-26"
     )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from datetime import timezone
+from datetime import UTC
 from pathlib import Path
 
 import jsonschema
@@ -33,8 +33,8 @@ CLUSTERS = st.builds(
 REPORTS = st.builds(
     Report,
     clusters=st.lists(CLUSTERS, max_size=2),
-    started_at=st.datetimes(timezones=st.just(timezone.utc)),
-    finished_at=st.datetimes(timezones=st.just(timezone.utc)),
+    started_at=st.datetimes(timezones=st.just(UTC)),
+    finished_at=st.datetimes(timezones=st.just(UTC)),
 )
 
 

@@ -7,7 +7,7 @@ import hashlib
 import html
 import re
 import unicodedata
-from datetime import date, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, timedelta, timezone
 from functools import cache
 from html.parser import HTMLParser
 from importlib.resources import files
@@ -375,7 +375,7 @@ def test_days_as_people_read_them(count: int, words: str) -> None:
 @pytest.mark.parametrize(
     ("when", "words"),
     [
-        (datetime(2026, 11, 22, 13, 0, 0, 999999, tzinfo=timezone.utc), "2026-11-22 13:00:00 UTC"),
+        (datetime(2026, 11, 22, 13, 0, 0, 999999, tzinfo=UTC), "2026-11-22 13:00:00 UTC"),
         (datetime(1, 1, 1), "0001-01-01 00:00:00 UTC"),  # noqa: DTZ001 - as JSON of others may have it
         (datetime(2026, 1, 1, tzinfo=timezone(timedelta(hours=2))), "2026-01-01 00:00:00 UTC+02:00"),
     ],

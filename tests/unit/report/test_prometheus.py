@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import subprocess
 import time
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -212,7 +212,7 @@ def test_certificates_have_the_labels_of_the_x509_exporter_and_no_serial_number(
 
 
 def test_of_two_certificates_of_one_name_in_one_file_the_first_to_end_is_exported() -> None:
-    sooner = datetime(2026, 12, 1, tzinfo=timezone.utc)
+    sooner = datetime(2026, 12, 1, tzinfo=UTC)
     for ends in ([NOT_AFTER, sooner], [sooner, NOT_AFTER]):
         held = [certificate("/ca.pem", one) for one in ends]
         found = told(cluster(members=[samples.member("a", "10.0.0.1", certificates=held)]))
@@ -324,8 +324,8 @@ CLUSTERS = st.builds(
 REPORTS = st.builds(
     Report,
     clusters=st.lists(CLUSTERS, max_size=2, unique_by=lambda one: one.name),
-    started_at=st.datetimes(timezones=st.just(timezone.utc)),
-    finished_at=st.datetimes(timezones=st.just(timezone.utc)),
+    started_at=st.datetimes(timezones=st.just(UTC)),
+    finished_at=st.datetimes(timezones=st.just(UTC)),
 )
 
 

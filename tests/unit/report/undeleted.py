@@ -1,6 +1,6 @@
 """Reports of `undelete`, with the sizes and names of a monitoring stack."""
 
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from nornir_etcd.model.objects import ObjectId
@@ -9,7 +9,7 @@ from nornir_etcd.report.data.objects import FormerState
 from nornir_etcd.report.model import ObjectReport, Outcome, Report, StepReport, StepStatus
 from tests.unit.report import samples
 
-ACCIDENT = datetime(2027, 1, 2, 14, 2, 55, tzinfo=timezone.utc)
+ACCIDENT = datetime(2027, 1, 2, 14, 2, 55, tzinfo=UTC)
 BACKUP = "backup 20270101T030000Z-4f2a"
 PARTS = ("alertmanager-main", "blackbox-exporter", "kube-state-metrics", "node-exporter", "prometheus-operator")
 ROLES = [*PARTS, "system:aggregated-metrics-reader", "resource-metrics-server-resources", "on  call's `team`"]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import date, datetime, timezone
+from datetime import UTC, date, datetime
 from typing import Any
 
 import pytest
@@ -74,7 +74,7 @@ def test_subject_and_day_may_be_left_out() -> None:
         ([GOOD | {"until": "2027-02-30"}], Mentions("(not '2027-02-30')")),
         ([GOOD | {"until": "20270131"}], Mentions("(not '20270131')")),
         ([GOOD | {"until": 2027}], Mentions("(not 2027)")),
-        ([GOOD | {"until": datetime(2027, 1, 1, tzinfo=timezone.utc)}], Mentions("expected until: a date ")),
+        ([GOOD | {"until": datetime(2027, 1, 1, tzinfo=UTC)}], Mentions("expected until: a date ")),
         ([GOOD, GOOD | {"code": ""}], Mentions("(not '')")),
     ],
 )

@@ -10,7 +10,7 @@ import json
 import os
 import sys
 import time
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -32,7 +32,7 @@ from tests.unit.pki.made import intermediate
 if TYPE_CHECKING:
     from nornir_etcd.settings import Settings
 
-NOW = datetime.now(timezone.utc)
+NOW = datetime.now(UTC)
 REQUEST = member_request("node-1", "10.0.0.1")
 
 SCRIPT = """#!{python}

@@ -5,7 +5,7 @@ import os
 import resource
 import subprocess
 import sys
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -29,7 +29,7 @@ from tests.mentions import Mentions
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-NOW = datetime.now(timezone.utc).replace(microsecond=0)  # certificates hold whole seconds
+NOW = datetime.now(UTC).replace(microsecond=0)  # certificates hold whole seconds
 REQUEST = member_request("node-1", "10.0.0.1")
 NOBODY = 65534
 
@@ -460,7 +460,7 @@ def test_a_run_killed_anywhere_while_it_writes_a_ca_is_resumed(tmp_path: Path) -
         states.add(tuple(name for name in ("ca-key.pem", "ca.pem") if (store.directory / name).exists()))
         if store.read().ca.certificate is None:
             store.write_authority(make_authority("again", now=NOW))
-        store.read().authority(now=datetime.now(timezone.utc))
+        store.read().authority(now=datetime.now(UTC))
         assert not list(store.directory.rglob("*.new"))
         if alive:
             break

@@ -6,7 +6,7 @@ Every built-in kind has its metadata in the same field, so one schema is enough 
 import json
 from collections.abc import Mapping
 from contextlib import suppress
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -134,4 +134,4 @@ def _parse(message: str, content: bytes) -> Any:
 def _time(time: Any) -> datetime | None:
     if not time.seconds:
         return None
-    return datetime.fromtimestamp(time.seconds, timezone.utc).replace(microsecond=time.nanos // 1000)
+    return datetime.fromtimestamp(time.seconds, UTC).replace(microsecond=time.nanos // 1000)

@@ -3,7 +3,6 @@
 import hashlib
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
-from typing import TypeVar
 
 from nornir_etcd.apply.undelete.api import THREADS
 from nornir_etcd.apply.undelete.search.decoder import plain_object
@@ -18,11 +17,9 @@ from nornir_etcd.util.threads import ThreadPool
 
 MAX_TOTAL_BYTES = 512 * 1024**2
 """The maximum total size of the values that one run decodes. They are held in memory and in the temporary etcd."""
-_Input = TypeVar("_Input")
-_Output = TypeVar("_Output")
 
 
-def map_in_threads(function: Callable[[_Input], _Output], inputs: Iterable[_Input]) -> list[_Output]:
+def map_in_threads[Input, Output](function: Callable[[Input], Output], inputs: Iterable[Input]) -> list[Output]:
     """Call a function on each input in a thread pool, and return the results in order. An error stops further calls."""
     with ThreadPool(THREADS, "objects") as pool:
         return list(pool.map(function, inputs))

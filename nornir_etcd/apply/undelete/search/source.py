@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from itertools import groupby
 from operator import itemgetter
 from typing import NamedTuple
@@ -63,7 +63,7 @@ class ObjectSource:
         self.name = name
         self.oldest = max(1, values.compact_revision)
         self.revision = values.revision
-        self.opened_at = datetime.now(timezone.utc)
+        self.opened_at = datetime.now(UTC)
         self._values = values
         self._prefix = prefix
 

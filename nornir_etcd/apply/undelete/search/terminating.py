@@ -1,7 +1,7 @@
 """Reads which namespaces are still being deleted, and what is left of them."""
 
 from collections.abc import Iterable
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from http import HTTPStatus
 
 from nornir_etcd.apply.undelete.api import ACCEPT_METADATA, ApiResponse, KubernetesClient
@@ -49,7 +49,7 @@ def _read_remaining_objects(api: KubernetesClient, catalogue: Catalogue, namespa
         related.add(ObjectId("nodes", "", spec.get("nodeName", "")))
         related.add(ObjectId(VOLUMES, "", spec.get("volumeName", "")))
     objects |= read_existing(api, catalogue, sorted(name for name in related if name.name))
-    return TerminatingNamespace(namespace, datetime.now(timezone.utc), catalogue, objects)
+    return TerminatingNamespace(namespace, datetime.now(UTC), catalogue, objects)
 
 
 def _may_block_deletion(resource: Resource) -> bool:

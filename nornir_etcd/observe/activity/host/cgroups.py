@@ -69,14 +69,14 @@ class Cgroups:
                 limits[kind].append(int(value))
         return " ".join(f"{kind}={min(values)}" for kind, values in sorted(limits.items()))
 
-    def throttled_seconds(self, before: "Cgroups") -> float | None:
+    def throttled_seconds(self, before: Cgroups) -> float | None:
         """Return the length of the periods in which a CPU limit was reached since an earlier reading."""
         if not self._is_comparable(before):
             return None
         periods = {level: self._growth(before, level, "cpu.stat", "nr_throttled ") or 0 for level in self._levels}
         return max(count * self._period(level) for level, count in periods.items()) / 1e6
 
-    def memory_limit_hits(self, before: "Cgroups") -> int | None:
+    def memory_limit_hits(self, before: Cgroups) -> int | None:
         """Return how often a memory limit was reached since an earlier reading."""
         if not self._is_comparable(before):
             return None
@@ -88,16 +88,16 @@ class Cgroups:
             hits += sum(self._growth(before, level, *counter) or 0 for counter in counters)
         return hits
 
-    def stalled_microseconds(self, before: "Cgroups") -> int | None:
+    def stalled_microseconds(self, before: Cgroups) -> int | None:
         """Return how long tasks have waited for memory since an earlier reading."""
         if not self._is_comparable(before):
             return None
         return self._growth(before, ("unified", 0), "memory.pressure", "some .*total=")
 
-    def _is_comparable(self, before: "Cgroups") -> bool:
+    def _is_comparable(self, before: Cgroups) -> bool:
         return self.is_read and before.is_read and self.folders == before.folders
 
-    def _growth(self, before: "Cgroups", level: _Level, name: str, prefix: str) -> int | None:
+    def _growth(self, before: Cgroups, level: _Level, name: str, prefix: str) -> int | None:
         return growth(before.number(level, name, prefix), self.number(level, name, prefix))
 
     def _period(self, level: _Level) -> int:

@@ -1,7 +1,7 @@
 """Parses the sums that a host has made of a member's log."""
 
 import re
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from ipaddress import ip_address
 from typing import get_args
 
@@ -39,7 +39,7 @@ def parse_digest(output: bytes, since: float, offset: float) -> Maybe[LogDigest]
     """
     try:
         return _parse_rows(output.decode(errors="replace").split("\n"), since, offset)
-    except (ValueError, KeyError):
+    except ValueError, KeyError:
         return Unknown("the host's summary of it is incomplete or invalid")
 
 
@@ -129,4 +129,4 @@ def _period(start: float, end: float, since: float) -> str:
 
 
 def _time_text(epoch: float) -> str:
-    return f"{datetime.fromtimestamp(epoch, timezone.utc):%Y-%m-%d %H:%M:%S} UTC"
+    return f"{datetime.fromtimestamp(epoch, UTC):%Y-%m-%d %H:%M:%S} UTC"

@@ -24,7 +24,7 @@ class SourceFile:
         methods: the methods of its classes by name.
     """
 
-    def __init__(self, script: "Script", name: str, tree: ast.Module, path: Path) -> None:
+    def __init__(self, script: Script, name: str, tree: ast.Module, path: Path) -> None:
         self.name = name
         self.tree = tree
         self.path = path
@@ -65,7 +65,7 @@ class SourceFile:
         package = parts[: -node.level] if node.level else []
         return ".".join(filter(None, (*package, node.module)))
 
-    def imported_files(self, node: ast.Import | ast.ImportFrom) -> list["SourceFile"]:
+    def imported_files(self, node: ast.Import | ast.ImportFrom) -> list[SourceFile]:
         """Return the modules beside the script that an import statement loads."""
         names = [alias.name for alias in node.names]
         if isinstance(node, ast.ImportFrom):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import os
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 from hypothesis import given
@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from nornir_etcd.apply.locks.holder import Holder, format_lock_time, holder_for_this_run, read_holder
 from tests.mentions import Mentions
 
-NOW = datetime.now(tz=timezone.utc).replace(microsecond=0)
+NOW = datetime.now(tz=UTC).replace(microsecond=0)
 
 
 def test_a_holder_is_read_as_it_was_written() -> None:
@@ -28,7 +28,7 @@ def test_a_holder_is_shown_with_its_user_and_start_time() -> None:
 
 
 def test_a_time_has_its_date_unless_that_is_today() -> None:
-    since = datetime(2026, 11, 25, 23, 59, 59, tzinfo=timezone.utc)
+    since = datetime(2026, 11, 25, 23, 59, 59, tzinfo=UTC)
     assert format_lock_time(since, since) == "23:59:59 UTC"
     assert format_lock_time(since, since + timedelta(seconds=1)) == "2026-11-25 23:59:59 UTC"
 
