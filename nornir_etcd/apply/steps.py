@@ -17,6 +17,7 @@ from nornir_etcd.apply.stops import run_to_end
 from nornir_etcd.etcd_client.route import use_own_files
 from nornir_etcd.exceptions import EtcdError, NornirEtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.plan.actions import Action
@@ -157,9 +158,9 @@ def run_in_parts(
         yield
     unfinished = {name: running for name, running in steps.items() if name not in failed}
     results = first | _run_tasks(context.nr, unfinished, observation, completes=True)
-    errors = {name: error_line(name, multi) for name, multi in results.items() if multi.failed}
-    not_started = sorted(name for name in errors if steps[name].step.action.starts)
-    logs, remedy = _read_container_logs(context) if not_started else ({}, "")
+    not_started = sorted(name for name, multi in results.items() if multi.failed and steps[name].step.action.starts)
+    logs, denials, remedy = _read_container_logs(context) if not_started else ({}, {}, "")
+    errors = {name: error_line(name, multi, denials.get(name)) for name, multi in results.items() if multi.failed}
     if remedy:
         errors[not_started[0]] += f"; {remedy}"
     for name, running in steps.items():
@@ -208,16 +209,19 @@ def executing_host(context: ApplyContext, step: Step, observation: ClusterObserv
     return voter or context.cluster.members[0].name
 
 
-def error_line(host: str, results: MultiResult) -> str:
+def error_line(host: str, results: MultiResult, cause: Fault | None = None) -> str:
     """Return why a task failed, in one line: the error of the innermost subtask, which the outer ones only repeat.
 
     Args:
         host: inventory name.
         results: the task's results: its own first, then those of its subtasks.
+        cause: what was found afterwards. With its remedy, it takes the place of the error's general remedy.
     """
     error: BaseException | None = results[0].exception
     while isinstance(error, NornirSubTaskError):
         error = error.result.exception
+    if cause and isinstance(error, NornirEtcdError):
+        error.remedy = str(cause)
     if isinstance(error, EtcdError) and not error.host:  # The etcd client knows only the address, not the host.
         return f"{host}: {error}"
     if isinstance(error, NornirEtcdError):
@@ -225,14 +229,15 @@ def error_line(host: str, results: MultiResult) -> str:
     return f"{host}: internal error: {type(error).__name__}: {' '.join(str(error).split())}; see the log"
 
 
-def _read_container_logs(context: ApplyContext) -> tuple[dict[str, list[str]], str]:
-    """Read etcd's log on each host. Return the logs, and a remedy if SELinux or the peers reject a member.
+def _read_container_logs(context: ApplyContext) -> tuple[dict[str, list[str]], dict[str, Fault | None], str]:
+    """Read etcd's log on each host. Return the logs, SELinux's denials, and a remedy if peers reject a certificate.
 
     If peers reject a member, only their logs show it.
     """
     context.nr.data.reset_failed_hosts()
     results = context.nr.run(task=container_log, cluster=context.cluster, on_failed=True)
     logs = {name: multi[0].result for name, multi in results.items() if not multi.failed}
+    denials = {name: getattr(results[name][0], "denial", None) for name in logs}
     unnamed: dict[str, set[str]] = {}
     for name in logs:
         for peer, addresses in getattr(results[name][0], "unnamed", {}).items():
@@ -243,9 +248,12 @@ def _read_container_logs(context: ApplyContext) -> tuple[dict[str, list[str]], s
         if member.name in unnamed
     ]
     if not remedies:
-        denials = {name: getattr(results[name][0], "denial", None) for name in logs}
-        return logs, next((f"on {name}, {denial}" for name, denial in denials.items() if denial), "")
-    return logs, (
-        "its peers see it at an address that is not in its certificate, for example behind NAT: set "
-        f"{' and '.join(remedies)}, keep the names that are there, and run the same command again"
+        return logs, denials, ""
+    return (
+        logs,
+        denials,
+        (
+            "its peers see it at an address that is not in its certificate, for example behind NAT: set "
+            f"{' and '.join(remedies)}, keep the names that are there, and run the same command again"
+        ),
     )

@@ -94,10 +94,8 @@ def fatal_messages(lines: Iterable[str]) -> list[str]:
 def exit_reason(lines: Sequence[str]) -> str:
     """Return the last fatal message or flag error in etcd's log; empty if there is none."""
     for line in reversed(lines):
-        if line.startswith(START_ERROR):  # Each layer of the runtime adds its words before the cause.
-            cause = line.removeprefix(START_ERROR)
-            shown = cause if len(cause) <= MAX_QUOTED_CHARACTERS else f"...{cause[-MAX_QUOTED_CHARACTERS:]}"
-            return f"{START_ERROR}{' '.join(shown.split())}"
+        if line.startswith(START_ERROR):
+            return f"{START_ERROR}{quoted_runtime_error(line.removeprefix(START_ERROR))}"
         if message := _exit_message(line) or _flag_error(line):
             return quoted_message(message.removeprefix(_MISLEADING_PREFIX))
     return ""
@@ -183,6 +181,12 @@ def quoted_message(message: str) -> str:
     """Return a log message for quoting: in one line, and shortened."""
     text = " ".join(message.split())
     return text if len(text) <= MAX_QUOTED_CHARACTERS else f"{text[:MAX_QUOTED_CHARACTERS]}..."
+
+
+def quoted_runtime_error(error: str) -> str:
+    """Return a container runtime's error for quoting. Each layer adds its words before the cause, so the end stays."""
+    text = " ".join(error.split())
+    return text if len(text) <= MAX_QUOTED_CHARACTERS else f"...{text[-MAX_QUOTED_CHARACTERS:]}"
 
 
 def _exit_message(line: str) -> str:

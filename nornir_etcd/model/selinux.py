@@ -36,7 +36,9 @@ def denial_fault(denials: Iterable[AccessDenial], began: float, paths: Layout) -
     """Return the last denial that concerns a start of etcd, which began at that time of the host's clock."""
     since = [denial for denial in denials if denial.time >= began]
     by_runtime = [denial for denial in since if denial.time <= began + RUNTIME_SECONDS]
-    of_etcd = [denial for denial in since if "etcd" in denial.text] or by_runtime
+    # A denial to enter a folder only has the last part of its path.
+    names = ["etcd", *(f'name="{name}"' for path in (paths.data, paths.etcd) for name in path.split("/") if name)]
+    of_etcd = [denial for denial in since if any(name in denial.text for name in names)] or by_runtime
     if not of_etcd:
         return None
     programs = ["/usr/local/bin"] if paths.deploy_mode.uses_host_binaries else []

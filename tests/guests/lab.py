@@ -126,7 +126,7 @@ class Guest(Node):
         run_program("ip", "tuntap", "add", tap, "mode", "tap")
         run_program("ip", "link", "set", tap, "master", network.bridge_name(self.index), "up")
         hardware = self.hardware
-        words = "rw quiet " + ("security=selinux enforcing=1" if hardware.selinux else "selinux=0")
+        words = "rw quiet " + ("security=selinux enforcing=1" if hardware.selinux else "security=none")
         power = [str(HERE / "power.sh"), hardware.kernel, str(self.disk.directory), hardware.memory, tap, self._mac]
         # A guest's kernel and its processes take turns at every system call, which is much quicker on one core.
         cores = sorted(os.sched_getaffinity(0))

@@ -70,7 +70,8 @@ def four_runbooks(cluster: GuestCluster) -> None:
 def restore(cluster: GuestCluster) -> None:
     cluster.put("earlier")
     cluster.type("backup create")
-    cluster.type("backup check --rehearse")
+    checked = cluster.workspace.finish(cluster.workspace.start("backup", "check", "--rehearse"), RUN_SECONDS)
+    assert checked.code == 0, checked.out + checked.err
     cluster.put("later")
     cluster.type("restore --confirm example")
     assert all(cluster.has(host, "earlier") and not cluster.has(host, "later") for host in THREE)

@@ -71,7 +71,7 @@ def test_replaced_files_keep_their_labels_and_a_denied_program_is_named(lab: Gue
     assert cluster.statuses(), "the member still runs"
     lab.run(HOST, "systemctl --no-block restart etcd", timeout=120)
     assert comes_true(lambda: not cluster.holds(HOST, "pgrep -x etcd"), START_SECONDS)
-    (finding,) = cluster.type("verify", code=2).findings("container.down", "critical")
+    (finding,) = cluster.type("verify", code=1).findings("container.down", "critical")
     assert finding["message"] == denial
     assert not re.search(SWITCHES_OFF, finding["remedy"])
     assert PROGRAM in lab.run(HOST, re.search("`(restorecon [^`]*)`", finding["remedy"])[1]).stdout
@@ -79,13 +79,18 @@ def test_replaced_files_keep_their_labels_and_a_denied_program_is_named(lab: Gue
 
 def test_a_pod_that_is_denied_its_data_says_why(lab: GuestLab, tmp_path: Path) -> None:
     cluster = GuestCluster(lab, tmp_path, "manifest", [HOST])
-    cluster.want(etcd_data_dir="/data/etcd", etcd_health_timeout=30)
-    cause = Mentions("StartError", "SELinux denied { mounton }", "default_t")
-    failed = cluster.type("deploy", code=3)
-    assert failed.out == cause
-    (finding,) = cluster.type("verify", code=2).findings("container.down", "critical")
-    assert finding["message"] == cause
-    assert not re.search(SWITCHES_OFF, failed.out + finding["remedy"])
+    cluster.want(etcd_data_dir="/data/etcd", etcd_start_timeout=25, etcd_health_timeout=20)
+
+    def is_denied(*cause: str) -> None:
+        failed = cluster.type("deploy", code=3)
+        assert failed.out == Mentions(*cause)
+        (finding,) = cluster.type("verify", code=1).findings("container.down", "critical")
+        assert finding["message"] == Mentions(*cause)
+        assert not re.search(SWITCHES_OFF, failed.out + finding["remedy"])
+
+    is_denied("SELinux denied { search }", 'name="data"', "default_t")
+    lab.run(HOST, "chcon -R -t var_lib_t /data")
+    is_denied("StartError", "SELinux denied { mounton }", 'path="/data/etcd"', "var_lib_t")
     lab.run(HOST, "chcon -R -t container_file_t /data/etcd")
     cluster.want(etcd_data_dir="/data/etcd")
     cluster.type("deploy")

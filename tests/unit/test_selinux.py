@@ -44,7 +44,13 @@ def test_any_log_is_read(text: str) -> None:
 
 @pytest.mark.parametrize(
     ("time", "fields", "counts"),
-    [(99, MOUNT, False), (500, MOUNT, True), (102, POD_LOGS, True), (500, POD_LOGS, False)],
+    [
+        (99, MOUNT, False),
+        (500, MOUNT, True),
+        (102, POD_LOGS, True),
+        (500, POD_LOGS, False),
+        (500, POD_LOGS.replace("pods", "lib"), True),
+    ],
 )
 def test_only_a_denial_of_this_start_counts(time: int, fields: str, counts: bool) -> None:
     paths = deployed().state.member(HOST).paths

@@ -49,6 +49,7 @@ def pod_script(start: NextStart, trial: Invocation, name: str, folder: str) -> s
         is_read_only=isinstance(context, dict) and context.get("readOnlyRootFilesystem") is True,
     )
     return load_scripts(
+        "ssh/labels.sh",
         "apply/trial_start/pod.sh",
         folder=folder,
         environment="".join(f"{variable}\n" for variable in trial.variables),

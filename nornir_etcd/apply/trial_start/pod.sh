@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Provides `prepare` to trial.sh for a static Pod. The command `sweep` removes what earlier trials have left behind
-# after a power loss, and `probe` calls `can_log` for each log file in a folder of the host.
+# after a power loss, and `probe` calls `can_log` for each log file in a folder of the host. It needs labels.sh.
 : "${folder?}" "${environment?}" "${config?}" "${sweep?}" "${probe?}"
 
 # can_log PATH UID: fails the trial if that user could not open the member's log. Its groups are not known, so the right
@@ -20,5 +20,7 @@ prepare() {
     # may run as another user.
     { printf %s "$environment" >"$folder/environment" && printf %s "$config" >"$folder/config" &&
         chmod 644 "$folder/config"; } || broken "$folder is not writable"
+    # With Debian's policy, containerd may only mount files of certain types.
+    ! has_selinux || chcon -t container_file_t "$folder/config" 2>/dev/null
     eval "$probe"
 }

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 from nornir_etcd.apply.trial_start import pod, service
 from nornir_etcd.deployment.runtimes.base import TRIAL_PREFIX
-from nornir_etcd.etcd.log import exit_reason, quoted_message
+from nornir_etcd.etcd.log import exit_reason, quoted_message, quoted_runtime_error
 from nornir_etcd.plan.start.next_start import NextStart
 from nornir_etcd.plan.start.verdict import BrokenTrial, TrialResult
 from nornir_etcd.ssh.result import CompletedScript, last_lines
@@ -53,7 +53,7 @@ def _diagnose_exit(start: NextStart, lines: Sequence[str]) -> Maybe[TrialResult]
         return BrokenTrial(quoted_message(output[0]) if output else "systemd did not start its unit")
     if error := next((line for line in output if re.match(_RUNTIME_ERRORS, line)), ""):
         no_program = re.search("exec: .*", error)
-        return TrialResult(quoted_message(no_program[0])) if no_program else BrokenTrial(quoted_message(error))
+        return TrialResult(quoted_message(no_program[0])) if no_program else BrokenTrial(quoted_runtime_error(error))
     status = next((line.rpartition(" ")[2] for line in lines if line.startswith("trial: exit status")), "")
     return _diagnose_etcd(start, output, status)
 
