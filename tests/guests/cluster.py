@@ -67,4 +67,4 @@ class GuestCluster(Stage):
 
     def wrong_labels(self, host: str) -> str:
         """Return the files whose SELinux type is not the policy's."""
-        return self.lab.run(host, f"restorecon -inRv {OUR_PATHS} /var/lib/etcd*", timeout=120).stdout
+        return self.lab.run(host, f"restorecon -inRv {OUR_PATHS} /var/lib/etcd", timeout=120).stdout

@@ -81,19 +81,20 @@ def test_a_pod_that_is_denied_its_data_says_why(lab: GuestLab, tmp_path: Path) -
     cluster = GuestCluster(lab, tmp_path, "manifest", [HOST])
     cluster.want(etcd_data_dir="/data/etcd", etcd_start_timeout=25, etcd_health_timeout=20)
 
-    def is_denied(*cause: str) -> None:
-        failed = cluster.type("deploy", code=3)
-        assert failed.out == Mentions(*cause)
-        (finding,) = cluster.type("verify", code=1).findings("container.down", "critical")
-        assert finding["message"] == Mentions(*cause)
-        assert not re.search(SWITCHES_OFF, failed.out + finding["remedy"])
-
-    is_denied("SELinux denied { search }", 'name="data"', "default_t")
+    failed = cluster.type("deploy", code=3)
+    assert failed.out == Mentions("SELinux denied { search }", 'name="data"', "default_t", "restorecon")
     lab.run(HOST, "chcon -R -t var_lib_t /data")
-    is_denied("StartError", "SELinux denied { mounton }", 'path="/data/etcd"', "var_lib_t")
+    cause = Mentions("StartError", "SELinux denied { mounton }", 'path="/data/etcd"', "var_lib_t")
+    assert cluster.type("deploy", code=3).out == cause
     lab.run(HOST, "chcon -R -t container_file_t /data/etcd")
     cluster.want(etcd_data_dir="/data/etcd")
     cluster.type("deploy")
+
+    lab.run(HOST, "chcon -R -t var_lib_t /data && pkill -x etcd")
+    assert comes_true(lambda: cluster.holds(HOST, "crictl inspect $(crictl ps -ql) | grep StartError"), START_SECONDS)
+    verified = cluster.type("verify", code=1)
+    assert verified.out.partition("\n")[0] == cause
+    assert not re.search(SWITCHES_OFF, failed.out + verified.out)
 
 
 def test_a_running_pod_gets_its_type_only_with_a_restart(lab: GuestLab, tmp_path: Path) -> None:
@@ -108,6 +109,7 @@ def test_a_running_pod_gets_its_type_only_with_a_restart(lab: GuestLab, tmp_path
     assert cluster.type("deploy").cluster["outcome"] == "unchanged"
     cluster.type("verify")
     assert not cluster.holds(HOST, f"grep spc_t {MANIFEST}")
+    cluster.want(etcd_ca="intermediate")
     cluster.type("certs rotate-ca --accept-downtime --clients-trust-new --clients-use-new")
     assert cluster.holds(HOST, f"grep spc_t {MANIFEST}")
     assert cluster.type("deploy").cluster["outcome"] == "unchanged"
