@@ -29,6 +29,11 @@ KINDS = {
     "kubespray": "nornir-etcd lab up --hosts 1 --as kubespray",
     "kubernetes": "nornir-etcd lab up --hosts 1 --kubernetes && nornir-etcd lab ssh node-1 kubectl get --raw /readyz",
 }
+KUBELET = """#!/bin/sh
+printf 'processor : 0\\ncpu MHz : 2000.0\\n' >/run/cpuinfo && mount --bind /run/cpuinfo /proc/cpuinfo
+exec /opt/kubelet "$@"
+"""
+"""The kubelet does not start without "cpu MHz", which User-Mode Linux lacks."""
 LEFT = "ls -d /sys/fs/cgroup/nornir-etcd-lab /run/nornir-etcd-lab/*/ /sys/class/net/nel* 2>/dev/null"
 
 
@@ -38,7 +43,8 @@ def typed() -> Iterator[Callable[[str], str]]:
     listed = re.search(r'(?m)^lab="([^"]*)"', (ROOT / ".ci/packages").read_text())
     packages = f"{listed[1].replace(chr(92), '')} docker.io docker-cli git make"
     kubernetes = kubernetes_programs().folder
-    folders = [ROOT, Path(sys.prefix), Path(sys.base_prefix), debian.ready_build().storage.parent, kubernetes]
+    pythons = dict.fromkeys([Path(sys.prefix), Path(sys.base_prefix), Path(sys.base_prefix).resolve()])
+    folders = [ROOT, *pythons, debian.ready_build().storage.parent, kubernetes]
     copied = " ".join(str(folder) for folder in folders if folder != Path("/usr") and ROOT not in folder.parents)
     with guests_for_tests(1, memory="9G", packages=packages) as lab:
         (machine,) = lab.nodes
@@ -46,9 +52,11 @@ def typed() -> Iterator[Callable[[str], str]]:
         machine.edit_disk(f"""
             cp -a --parents {copied} .
             rm etc/sysctl.d/lab.conf
+            mv .{kubernetes}/kubelet opt/kubelet
             systemctl --quiet --root=. disable containerd docker docker.socket docker-registry kubelet gateway""")
         machine.boot()
         machine.wait(for_runtime=False)
+        machine.write(f"{kubernetes}/kubelet", KUBELET, 0o755)
         assert machine.run("stat -f -c %T /sys/fs/cgroup").stdout == "cgroup2fs\n"
         cache = debian.build_directory().parents[2]
         environment = f"PATH=$PATH:{sys.prefix}/bin XDG_CACHE_HOME={cache} LAB_KUBERNETES={kubernetes} LANG=C.UTF-8"
