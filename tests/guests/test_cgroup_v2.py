@@ -81,4 +81,5 @@ def test_a_lab_of_each_kind(typed: Callable[[str], str], kind: str) -> None:
 
 
 def test_make_test(typed: Callable[[str], str]) -> None:
-    typed("CI=true make test")
+    """On the guest's one slow core, the test on hosts would run out of time beside the unit tests."""
+    assert "passed" in typed("CI=true PYTEST_ADDOPTS=--maxprocesses=1 make test")
