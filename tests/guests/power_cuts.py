@@ -29,7 +29,7 @@ MAX_CUTS = 30
 FILES = f"""
 find {OUR_PATHS} -printf '%p %y %m %u %Z %l\\n' -type f -exec sha256sum {{}} +
 find /var/lib/etcd* -maxdepth 1 -printf '%p %y %m %u %Z\\n'
-find /var/lib/containerd/*/snapshots -type f -name 'etcd*' -printf '%p %s\\n'
+find /var/lib/containerd/*/snapshots -type f -path '*/bin/*' -printf '%p %s\\n'
 """
 """Lists our files with their content, the folders of the data, and the programs in the images. It flushes nothing."""
 RUNS = "pgrep -x etcd"

@@ -70,6 +70,7 @@ def test_deploy(cluster: GuestCluster) -> None:
     assert_whole(cluster)
 
 
+@pytest.mark.parametrize("mode", ["systemd"])  # A Pod gets the same files.
 def test_renewal(cluster: GuestCluster) -> None:
     cluster.type("deploy")
     is_renewed = serves_other(cluster, "-serial")
@@ -86,6 +87,7 @@ def test_upgrade(cluster: GuestCluster) -> None:
     assert_whole(cluster)
 
 
+@pytest.mark.parametrize("mode", ["manifest"])  # A new service is written as in test_deploy.
 def test_joining(mode: str, tmp_path: Path) -> None:
     with guests_for_tests(4, selinux=True) as lab:
         cluster = GuestCluster(lab, tmp_path, mode)

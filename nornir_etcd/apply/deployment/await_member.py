@@ -31,7 +31,7 @@ from nornir_etcd.apply.deployment.start_deadline import StartDeadline
 from nornir_etcd.apply.task_host import PUSH_DEADLINE_SECONDS, member_state
 from nornir_etcd.deployment.modes import deploy_mode_of
 from nornir_etcd.deployment.modes.static_pod import StaticPod
-from nornir_etcd.deployment.runtimes.base import PULL_DEADLINE_SECONDS
+from nornir_etcd.deployment.runtimes.base import PULL_DEADLINE_SECONDS, SYNC_IMAGES
 from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.deployment.runtimes.systemd import ETCD
 from nornir_etcd.etcd.log import rejected_peer_addresses
@@ -314,6 +314,9 @@ def await_container(task: Task, member: Member, earlier: Sequence[str], name: st
     runtime = member.deploy_mode.runtime
     if_none = "exit 1" if not member.deploy_mode.is_run_by_kubelet and name == ETCD else _REQUIRE_KUBELET
     script = f"{load_scripts(*IDENTITY)}\n(\n{runtime.await_container(earlier, seconds, name)}\n) || {if_none}"
+    if member.deploy_mode.is_run_by_kubelet and not earlier:
+        # For a host's first Pod, the runtime has just pulled the sandbox image. Without it, no Pod would ever start.
+        script += f"\n{SYNC_IMAGES}"
     deadline = seconds + LOG_DEADLINE_SECONDS
     purpose = f"start {name}"
     waited = run_script(task.host, task.nornir.config, script, deadline=deadline, check=False, purpose=purpose)
