@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from nornir_etcd.lab.reset import wipe_hosts
 from nornir_etcd.testing import cannot_run
 from nornir_etcd.workspace import create_workspace
 from tests.lab import pages
@@ -53,6 +54,7 @@ def test_a_cluster_is_deployed_renewed_upgraded_and_verified_under_a_writer(
         verdict = writes.stop()
     assert verdict.ok, (verdict.judgement, verdict.violations)
     run_the_readme(workspace)
+    wipe_hosts(fresh_lab)  # The members would take processor time from the tests that follow.
     if NO_UPGRADE:
         cannot_run(NO_UPGRADE)
 
@@ -60,7 +62,8 @@ def test_a_cluster_is_deployed_renewed_upgraded_and_verified_under_a_writer(
 def script(workspace: Workspace, runbook: str) -> Run:
     """Run a file of runbooks/, which must succeed."""
     (workspace.directory / "report.json").unlink(missing_ok=True)
-    run = workspace.finish(workspace.launch(sys.executable, f"runbooks/{runbook}.py", "--output", "report.json"))
+    process = workspace.launch(sys.executable, f"runbooks/{runbook}.py", "--output", "report.json")
+    run = workspace.finish(process, timeout=700)  # Inside a guest, an upgrade takes minutes.
     assert run.code == 0, f"{runbook}\n{run.out}\n{run.err}"
     assert "no trial start" not in run.out
     return run
