@@ -5,7 +5,8 @@ Test restores, upgrade rehearsals, trial starts and the replay of a WAL all use 
 
 from nornir_etcd.util.shell_scripts import load_scripts
 
-REMOVE_FOLDER = 'rm -rf "$folder"'
+REMOVE_FOLDER = 'rm -rf "$folder" && { sync "${folder%/*}" 2>/dev/null || :; }'
+"""Without the flush, a power cut would bring back a copy of the data."""
 
 
 def supervision_script(folder: str, kill: str, *, afterwards: str = REMOVE_FOLDER) -> str:
