@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import sys
+from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -37,6 +38,18 @@ exec /opt/kubelet "$@"
 LEFT = "ls -d /sys/fs/cgroup/nornir-etcd-lab /run/nornir-etcd-lab/*/ /sys/class/net/nel* 2>/dev/null"
 
 
+@contextmanager
+def many_mappings() -> Iterator[None]:
+    """User-Mode Linux may map each page by itself. At the usual limit, a guest's process of 256 MiB spins forever."""
+    limit = Path("/proc/sys/vm/max_map_count")
+    former = limit.read_text()
+    limit.write_text(str(max(int(former), 2**20)))
+    try:
+        yield
+    finally:
+        limit.write_text(former)
+
+
 @pytest.fixture(scope="module")
 def typed() -> Iterator[Callable[[str], str]]:
     """Type a command in the guest's checkout, hold that it succeeds, and return its output."""
@@ -46,7 +59,7 @@ def typed() -> Iterator[Callable[[str], str]]:
     pythons = dict.fromkeys([Path(sys.prefix), Path(sys.base_prefix), Path(sys.base_prefix).resolve()])
     folders = [ROOT, *pythons, debian.ready_build().storage.parent, kubernetes]
     copied = " ".join(str(folder) for folder in folders if folder != Path("/usr") and ROOT not in folder.parents)
-    with guests_for_tests(1, memory="9G", packages=packages) as lab:
+    with guests_for_tests(1, memory="9G", packages=packages) as lab, many_mappings():
         (machine,) = lab.nodes
         machine.kill()
         machine.edit_disk(f"""
