@@ -58,5 +58,7 @@ check_sha256() {
 
 remove() {
     rm -f "$part"
+    # A power cut must not bring back a snapshot.
+    sync "$folder" 2>/dev/null
     rmdir "$folder" 2>/dev/null || :
 }

@@ -86,6 +86,7 @@ remove_unused() {
     for copy in "$member$restored"*; do
         [ -d "$copy" ] || continue
         attempt "$copy" rm -rf "$copy"
+        persist "${copy%/*}"
         printf -- '- %s\n' "$copy"
     done
 }

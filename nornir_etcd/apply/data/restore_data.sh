@@ -29,7 +29,7 @@ restore() {
     needed=$((size / 1024 + log_kib))
     [ "$6" -ge "$needed" ] || fail "$data" "has $(($6 / 1024)) MiB free, $((needed / 1024 + 1)) MiB are needed"
     attempt "$staging" mkdir "$staging"
-    trap 'rm -rf "$staging"' EXIT
+    trap 'rm -rf "$staging"; persist "$data"' EXIT
     trap 'exit 129' HUP INT TERM PIPE
     output=$(eval "$2" 2>&1) || fail "$snapshot" "the database is damaged: $(reason "$output" $?)"
     output=$(eval "$1" 2>&1) || fail "$staging" "the snapshot was not restored: $(reason "$output" $?)"
@@ -38,7 +38,6 @@ restore() {
     with_progress flushed sync
     # Another run may have been faster.
     why=$(mv -T "$staging/data/member" "$made" 2>&1) || is_made || fail "$made" "cannot be created: $why"
-    persist "$data"
 }
 
 # reason OUTPUT STATUS: prints the error of etcd's tool, or else the last line of what should have started it. The tool's
