@@ -78,7 +78,8 @@ pid = int(sys.argv[1])
 file = os.open("{DATA}/member/snap/db", os.O_RDONLY)
 os.fsync(file)
 vector = (ctypes.c_size_t * 2)(int(span.split("-")[0], 16), os.fstat(file).st_size)
-assert ctypes.CDLL(None).syscall(440, os.pidfd_open(pid), vector, 1, 21, 0) > 0
+syscall = ctypes.CDLL(None).syscall  # Not every build of Python has os.pidfd_open, which is 434.
+assert syscall(440, syscall(434, pid, 0), vector, 1, 21, 0) > 0
 os.posix_fadvise(file, 0, 0, os.POSIX_FADV_DONTNEED)
 """
 

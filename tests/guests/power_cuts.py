@@ -78,6 +78,7 @@ class PowerCuts:
         words: the command, which is typed again after each cut.
         prepare: runs in the program's process before it starts.
         after_boot: runs after each cut, when the members are back.
+        last_action: the action that completes a command which would begin anew if it were typed once more.
         survived: the IDs of the steps after which the power was cut.
     """
 
@@ -85,6 +86,7 @@ class PowerCuts:
     words: str
     prepare: Callable[[], None] | None = None
     after_boot: Callable[[], None] = lambda: None
+    last_action: str = ""
     survived: list[str] = field(default_factory=list)
 
     @property
@@ -93,7 +95,7 @@ class PowerCuts:
 
     def run(self) -> None:
         for _ in range(MAX_CUTS):
-            if not self._cut_after_next_steps():
+            if not self._cut_after_next_steps() or self.last_action in self.actions:
                 return
         raise AssertionError(f"no end after {MAX_CUTS} cuts: {self.survived}")
 

@@ -40,6 +40,8 @@ def offer_new_kernel(guest: Guest, folder: Path) -> None:
         apt update --error-on=any
         apt install --yes --download-only --no-install-recommends --target-release {suites[1]} linux-image-cloud-amd64
         echo 'deb [trusted=yes] copy:/srv/repo ./' >etc/apt/sources.list
+        # apt keeps a package back if the repository lacks what it newly recommends.
+        echo 'APT::Install-Recommends "false";' >etc/apt/apt.conf.d/recommends
         # An emulated processor needs minutes to compress an initramfs with every driver.
         printf 'MODULES=list\\nCOMPRESSLEVEL=1\\n' >etc/initramfs-tools/conf.d/small.conf
         printf 'virtio_pci\\nvirtio_blk\\nvirtio_net\\next4\\n' >>etc/initramfs-tools/modules
@@ -47,7 +49,11 @@ def offer_new_kernel(guest: Guest, folder: Path) -> None:
         for file in *.deb; do
             dpkg-deb --field "$file"
             printf 'Filename: ./%s\\nSize: %s\\nSHA256: %.64s\\n\\n' "$file" "$(wc -c <"$file")" "$(sha256sum "$file")"
-        done >Packages""")
+        done >Packages
+        cd ../..
+        chroot . apt-get -qq update -oAPT::Sandbox::User=root
+        chroot . apt-get --simulate upgrade --with-new-pkgs | grep '^Inst linux-image-cloud-amd64 '
+        """)
     guest.boot()
     guest.wait()
 

@@ -113,7 +113,9 @@ def test_restore(cluster: GuestCluster) -> None:
             acknowledged.append(f"after-cut-{len(acknowledged)}")
             cluster.put(acknowledged[-1])
 
-    cuts = PowerCuts(cluster, "restore --confirm example", after_boot=write_to_restored_data)
+    cuts = PowerCuts(
+        cluster, "restore --confirm example", after_boot=write_to_restored_data, last_action="keep-former-data"
+    )
     cuts.run()
     assert cuts.actions >= {"restore-data", "stop-member", "replace-data", "start-restored-member", "keep-former-data"}
     assert len(acknowledged) > 1

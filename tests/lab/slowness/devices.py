@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
+from tempfile import TemporaryFile
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.lab.machine import run_program
@@ -70,7 +71,7 @@ def data_disk(node: Node) -> Iterator[Disk]:
 
 @contextmanager
 def _memory_file() -> Iterator[str]:
-    with os.fdopen(os.memfd_create("lab-disk"), "wb") as file:
+    with TemporaryFile(dir="/dev/shm") as file:
         file.truncate(DISK_BYTES)
         yield f"/proc/{os.getpid()}/fd/{file.fileno()}"
 
