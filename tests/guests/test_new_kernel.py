@@ -10,6 +10,7 @@ import pytest
 from nornir_etcd.lab import debian
 from tests.guests.cluster import GuestCluster
 from tests.guests.lab import guests_for_tests
+from tests.lab.runs import WAIVED
 from tests.unit.program import ROOT
 
 if TYPE_CHECKING:
@@ -64,6 +65,8 @@ def test_patch_boots_a_new_kernel(tmp_path: Path) -> None:
         offer_new_kernel(guest, tmp_path)
         guest.run("systemctl disable --now kubelet", timeout=300)
         cluster = GuestCluster(lab, tmp_path, "systemd", [guest.name])
+        clock = {"code": "host.clock", "reason": "the guest takes its time from a clock with whole seconds"}
+        cluster.want(etcd_waivers=[*WAIVED["etcd_waivers"], clock])
         cluster.type("deploy")
         cluster.put("earlier")
         former = guest.run("uname -r").stdout
