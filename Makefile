@@ -78,7 +78,7 @@ check: docs
 	$(BIN)/ruff check .
 	$(BIN)/mypy
 	$(BIN)/lint-imports --no-cache
-	$(BIN)/shellcheck .ci/* schedule/systemd/nornir-etcd-mail $$(find nornir_etcd -name '*.sh' -o -name '*.bash')
+	$(BIN)/shellcheck .ci/* schedule/systemd/nornir-etcd-mail $$(find nornir_etcd tests/guests -name '*.sh' -o -name '*.bash')
 
 format: setup
 	$(BIN)/ruff format .
