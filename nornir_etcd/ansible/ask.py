@@ -8,6 +8,7 @@ import subprocess
 import sys
 from codecs import BOM_UTF8
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from itertools import pairwise
 from pathlib import Path
@@ -21,7 +22,11 @@ TIMEOUT_SECONDS = 120
 """Time limit for one Ansible command. A command takes about one second, or longer if it fetches an inventory."""
 MAX_NESTING_DEPTH = 100
 """Nesting depth of groups or values that Ansible can always read. A few hundred exceed Python's recursion limit."""
-_HOST_RESULT = r"(?m)^(\S+) \| (SUCCESS|CHANGED|FAILED!|UNREACHABLE!) => "
+_HOST_FAILURE = r"(?m)^(\S+) \| (?:FAILED!|UNREACHABLE!) => "
+_HIDDEN = range(0xE000, 0xE080)
+"""The private-use characters that stand for ASCII in Ansible's answers. From 2.22 on, Ansible masks every text in its
+output that equals a password or a value of a vault, even the 1 in an address."""
+_HIDDEN_ANSWER = f"[{chr(_HIDDEN[0])}-{chr(_HIDDEN[-1])}]+"
 _BEFORE_THE_CAUSE = r"(?s)^.*for '\w+': "
 _KEYWORD_ERROR = r"Error processing keyword '(\w+)': (.*)"
 """Matches Ansible's error about a login variable. Ansible renders these variables for every task."""
@@ -72,7 +77,8 @@ class Ansible(NamedTuple):
         Raises:
             InventoryError: Ansible cannot read the inventory; the error has Ansible's reason.
         """
-        process = self._run("ansible-inventory", "--list", "--limit", group)
+        # Unlike what Ansible displays, this output is not masked: see `_HIDDEN`.
+        process = self._run("ansible-inventory", "--list", "--limit", group, "--output", "/dev/stdout")
         if process.returncode:
             raise InventoryError(*self._failure_reasons(process.stderr))
         sources = [path for path in self.inventories if _ENCODING_WARNING in process.stderr and path.is_file()]
@@ -123,15 +129,17 @@ class Ansible(NamedTuple):
     ) -> Iterator[tuple[str, dict[str, Any] | str]]:
         """Run Ansible's `debug` module, which connects to no host, and yield each host with its values or its error."""
         message = ", ".join(f"{json.dumps(name)}: ({expression})" for name, expression in expressions.items())
-        arguments = json.dumps({"msg": f"{{{{ {{{message}}} }}}}"})
+        table = f"dict(range({len(_HIDDEN)}) | zip(range({_HIDDEN.start}, {_HIDDEN.stop})))"
+        hidden = f"([inventory_hostname, {{{message}}}] | to_json).translate({table})"
+        arguments = json.dumps({"msg": f"{{{{ {hidden} }}}}"})
         process = self._run("ansible", ",".join(hosts), "-m", "ansible.builtin.debug", "-a", arguments)
-        answers = list(re.finditer(_HOST_RESULT, process.stdout))
-        if not answers:
+        to_ascii = {code: number for number, code in enumerate(_HIDDEN)}
+        values = dict(json.loads(text.translate(to_ascii)) for text in re.findall(_HIDDEN_ANSWER, process.stdout))
+        errors = dict(_task_errors(process.stdout))
+        if not values and not errors:
             raise InventoryError(*self._failure_reasons(process.stderr))
-        for answer in answers:
-            output = json.JSONDecoder().raw_decode(process.stdout, answer.end())[0].get("msg")
-            cause = output if isinstance(output, dict) else re.sub(_BEFORE_THE_CAUSE, "", " ".join(str(output).split()))
-            yield answer[1], cause
+        for host in hosts:
+            yield host, values[host] if host in values else errors.get(host, "Ansible cannot evaluate it")
 
     def _failure_reasons(self, errors: str) -> list[str]:
         """Return the reasons for a failed command, given its stderr. Raw stderr may quote passwords from files."""
@@ -166,6 +174,15 @@ class Ansible(NamedTuple):
             return run([path, *words, *sources, *self.options], env=os.environ | _ENVIRONMENT, timeout=TIMEOUT_SECONDS)
         except subprocess.TimeoutExpired as error:
             raise InventoryError(f"{program} did not finish within {TIMEOUT_SECONDS} s") from error
+
+
+def _task_errors(output: str) -> Iterator[tuple[str, str]]:
+    """Yield each host for which a task has failed, with the cause."""
+    for failure in re.finditer(_HOST_FAILURE, output):
+        message = "its message is masked"
+        with suppress(ValueError):
+            message = json.JSONDecoder().raw_decode(output, failure.end())[0].get("msg")
+        yield failure[1], re.sub(_BEFORE_THE_CAUSE, "", " ".join(str(message).split()))
 
 
 def _file_problem(path: Path) -> str:

@@ -79,7 +79,7 @@ def _shorten_if_ours(record: logging.LogRecord) -> bool:
         case (str(), dict(arguments), int()):
             is_ours = any(type(value).__module__.startswith("nornir_etcd.") for value in arguments.values())
         case _:
-            error = sys.exc_info()[1]
+            error = record.exc_info[1] if record.exc_info else None
             while isinstance(error, NornirSubTaskError):
                 error = error.result.exception
             is_ours = isinstance(error, NornirEtcdError)
@@ -97,10 +97,11 @@ def shorten_record(record: logging.LogRecord) -> bool:
             record.msg = "task %s: %d hosts"
             record.args = (task, hosts)
             return not task.startswith("_") and arguments.get("severity_level") != logging.DEBUG
-        case (str(host), str(), str()) if record.name == "nornir.core.task":
-            error = sys.exc_info()[1]
+        case (str(host), str()) if record.name == "nornir.core.task" and record.exc_info:
+            error = record.exc_info[1]
             if isinstance(error, NornirEtcdError):
                 line = escape_controls(str(error))
+                record.exc_info = None
                 record.msg = "%s"
                 record.args = (line if line.startswith(host) else f"{host}: {line}",)
             return not isinstance(error, NornirSubTaskError)

@@ -244,7 +244,9 @@ class Registry:
             cause = f"its certificate is not trusted: {error.verify_message}"
             remedy = "pass its CA with --ca, and use a name of the registry that is in its certificate"
             return ImageError(self.base, found=cause, remedy=remedy)
-        if isinstance(error, ssl.SSLError) and not isinstance(error, (ssl.SSLEOFError, ssl.SSLZeroReturnError)):
+        # After a failed write, OpenSSL's end of file arrives as a plain SSLError.
+        has_ended = isinstance(error, (ssl.SSLEOFError, ssl.SSLZeroReturnError)) or "UNEXPECTED_EOF" in str(error)
+        if isinstance(error, ssl.SSLError) and not has_ended:
             actual = "it answers without TLS" if "WRONG_VERSION" in (error.reason or "") else str(error.reason or error)
             remedy = "check the port; --plain-http connects without TLS"
             return ImageError(self.base, found=f"the TLS handshake failed: {actual}", remedy=remedy)
@@ -332,6 +334,8 @@ def _tls_context(ca: Path | None) -> ssl.SSLContext:
         raise ImageError(f"--ca {ca}", expected="certificates as PEM", found=error.found, remedy=remedy) from error
     except ssl.SSLError as error:
         raise ImageError(f"--ca {ca}", expected="certificates as PEM", found=str(error.reason)) from error
+    # Container runtimes accept a certificate without key identifiers, which Python's default refuses.
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     return context
 

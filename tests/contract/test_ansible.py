@@ -299,3 +299,10 @@ def test_a_workspace_gets_the_users_own_variables_and_no_secret(monkeypatch: pyt
     assert notes == Mentions("chat, db, db_password, dsn", "hook, kernel, motd", "etcd_verison", without="hunter2")
     assert not Path("ran").exists()
     assert resolved(load_members(inventory), "m1")["hook"] == "hunter2", "the plugin writes nothing"
+
+
+def test_a_short_password_changes_no_other_value() -> None:
+    """Ansible masks it wherever it occurs in its output."""
+    carried = load_members(written({"hosts": "[etcd]\nm1 ansible_host=192.0.2.1 ansible_password='\"1\"'\n"}))
+    assert carried.members["m1"].connection.password == "1"  # noqa: S105 - the point of the test
+    assert "192.0.2.1" in inventory_files(carried)["inventory/hosts.yaml"]

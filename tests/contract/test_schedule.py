@@ -42,6 +42,7 @@ def metrics(cluster: EtcdCluster) -> str:
     """What a member tells Prometheus."""
     files = cluster.client_files
     context = ssl.create_default_context(cafile=str(cluster.ca.path))
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # etcd's clients need no key identifiers
     context.load_cert_chain(files.cert, files.key)
     with urllib.request.urlopen(f"{cluster.nodes[0].client_url}/metrics", context=context, timeout=10) as answer:  # noqa: S310 - ours
         text: str = answer.read().decode()

@@ -20,6 +20,7 @@ def test_a_backup_is_incomplete_exactly_while_the_v2_store_has_a_key(tmp_path, f
     cluster.configure(node, flags)
     files = cluster.client_files
     context = ssl.create_default_context(cafile=cluster.ca.path)
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # etcd's clients need no key identifiers
     context.load_cert_chain(files.cert, files.key)
 
     def v2(method):

@@ -63,6 +63,7 @@ def test_custom_data_of_the_v2_api_are_found_and_the_running_member_keeps_its_fi
             monkeypatch.setattr(disks, "V2_CHECK", version_of(release))
         assert check(data) is True
         tls = ssl.create_default_context(cafile=str(one.ca.path))
+        tls.verify_flags &= ~ssl.VERIFY_X509_STRICT  # etcd's clients need no key identifiers
         tls.load_cert_chain(one.client_files.cert, one.client_files.key)
         with closing(HTTPSConnection(node.address, node.client_port, timeout=5, context=tls)) as api:
             api.request("PUT", "/v2/keys/custom?value=1")

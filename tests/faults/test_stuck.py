@@ -32,6 +32,7 @@ LEAK = """
 import socket, ssl, sys, time
 pki = "/etc/etcd/pki"
 tls = ssl.create_default_context(cafile=f"{pki}/ca.crt")
+tls.verify_flags &= ~ssl.VERIFY_X509_STRICT  # etcd's clients need no key identifiers
 tls.load_cert_chain(f"{pki}/healthcheck-client.crt", f"{pki}/healthcheck-client.key")
 kept = []
 for address in sys.argv[1:]:

@@ -61,6 +61,7 @@ host, port = flags["etcd-servers"].partition(",")[0].removeprefix("https://").sp
 
 def is_let_in():
     context = ssl.create_default_context(cafile=flags["etcd-cafile"])
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # etcd's clients need no key identifiers
     context.load_cert_chain(flags["etcd-certfile"], flags["etcd-keyfile"])
     with socket.create_connection((host, int(port)), 3) as plain:
         with context.wrap_socket(plain, server_hostname=host) as connection:

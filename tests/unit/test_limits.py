@@ -166,7 +166,7 @@ CASES: dict[str, tuple[str, str, Content, Mentions]] = {
     "deep aliases in a playbook": (
         PLAYBOOK,
         "site.yml",
-        json.dumps([{"hosts": "etcd", "roles": ["etcd"], "vars": "VARS"}]).replace('"VARS"', deep_aliases(400)),
+        json.dumps([{"hosts": "etcd", "roles": ["etcd"], "vars": "VARS"}]).replace('"VARS"', deep_aliases(1200)),
         Mentions("site.yml:", "nested too deeply"),
     ),
     "cycle of playbooks": (

@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 
 from nornir_etcd.checks.certificates import authorities, pem
@@ -9,6 +10,7 @@ from nornir_etcd.checks.certificates.flaws import REISSUE, can_issue, describe_f
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import BOTH, ENDPOINT, HOST, NOTHING, Check, Checks, declared, managed
 from nornir_etcd.etcd.transport import Port
+from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.pki import keys
 from nornir_etcd.pki.certificate import describe
@@ -196,8 +198,9 @@ def _lifetime_finding(check: Check, certificate: bytes, name: str) -> Finding:
     info = describe(certificate)
     ca = signing_ca(certificate, _known_cas(check))
     remedy = remedy_or_other_tool(check, RENEW)
-    if ca and describe(ca).not_after <= info.not_after:  # A new certificate would not be valid longer.
-        remedy = f"it ends with its CA, so {authorities.expiry_remedy(check, describe(ca))}"
+    with suppress(PkiError):  # Another check reports a damaged CA.
+        if ca and describe(ca).not_after <= info.not_after:  # A new certificate would not be valid longer.
+            remedy = f"it ends with its CA, so {authorities.expiry_remedy(check, describe(ca))}"
     return pem.evaluate_lifetime(
         check, info, name, (settings.etcd_cert_critical_days, settings.etcd_renew_days), remedy
     )
