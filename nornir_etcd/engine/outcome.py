@@ -5,7 +5,7 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 from nornir_etcd.apply.stops import Stop, run_to_end
-from nornir_etcd.checks import KINDS, SUBJECTS, cis, plugins, restarting, waivers
+from nornir_etcd.checks import KINDS, SUBJECTS, VERIFY_KINDS, cis, plugins, restarting, waivers
 from nornir_etcd.checks.absence import with_absence
 from nornir_etcd.checks.causes import RANKS, with_causes
 from nornir_etcd.checks.data import backups
@@ -163,9 +163,10 @@ def _selected_findings(
 
     def shipped_checks(evidence: ClusterFacts) -> list[Finding]:
         """Run only the built-in checks, because users' checks may have side effects."""
-        results = (
-            finding for check in SUBJECTS[:-1] for finding in check(evidence) if not selection.skips(finding.code)
-        )
+        results = [finding for check in SUBJECTS[:-1] for finding in check(evidence)]
+        if selection.check:
+            results += unchecked_findings(results, VERIFY_KINDS, evidence)
+        results = [finding for finding in results if not selection.skips(finding.code)]
         return [finding for finding in results if situation.run.options.ssh or finding.code != "host.unreachable"]
 
     if not any(finding.code == SPLIT_CODE for finding in findings):

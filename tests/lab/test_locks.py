@@ -14,7 +14,7 @@ import pytest
 from nornir_etcd.apply.locks.host_lock import FOLDER, HostLock, take_host_lock
 from nornir_etcd.exceptions import ConnectionLost
 from tests.lab.users import PASSWORD, USER
-from tests.lab.workspace import ETCDCTL, Workspace
+from tests.lab.workspace import ETCDCTL, LOCK_HOLDERS, Workspace
 from tests.mentions import Mentions
 
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ pytestmark = pytest.mark.lab
 
 NODES = ("node-1", "node-2", "node-3")
 ROUNDS = 12
-HOLDERS = "pgrep -fc 'IFS= read -r [s]ign' || true"
+HOLDERS = f"{LOCK_HOLDERS} --count || true"
 PROGRAM = """
 import sys, time
 from nornir import InitNornir

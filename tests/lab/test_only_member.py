@@ -15,7 +15,7 @@ from tests.faults.images import NEVER_READY, add_image
 from tests.forked import Forked
 from tests.lab.services import provide
 from tests.lab.trials import without_trials
-from tests.lab.workspace import ETCDCTL, PROGRAM, Workspace
+from tests.lab.workspace import ETCDCTL, LOCK_HOLDERS, PROGRAM, Workspace
 from tests.mentions import Mentions
 
 if TYPE_CHECKING:
@@ -151,7 +151,7 @@ def test_it_is_not_rolled_back_without_the_lock_of_its_host(workspace: Workspace
     deploy(workspace, "manifest")
     with without_trials(workspace.lab), Watched(workspace, "deploy", "--accept-downtime", "--set", SILENT) as watched:
         watched.step("step-started", "replace-manifest")
-        workspace.lab.run("node-1", "kill $(pgrep -f 'IFS= read -r [s]ign')")
+        workspace.lab.run("node-1", f"kill $({LOCK_HOLDERS})")
         run = watched.finish()
     assert run.steps("roll-back-member") == []
     assert run.steps("replace-manifest")[0]["error"] == Mentions("not rolled back", "lock of the host")

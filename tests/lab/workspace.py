@@ -34,6 +34,7 @@ ROLE_PATHS = (
 )
 ETCDCTL = f"etcdctl --endpoints=https://127.0.0.1:2379 {ROLE_PATHS}"
 MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
+LOCK_HOLDERS = "pgrep -f 'IFS= read -r line [|]+ exit 1; if'"
 
 FORGET_PODS = f"touch {LAB_RUN}/wipe; while test -e {LAB_RUN}/wipe; do sleep 0.02; done; rm -rf /var/log/pods/*"
 """Removes former containers and their logs, which a cluster from the saved copy does not have either."""

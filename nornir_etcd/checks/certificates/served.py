@@ -233,6 +233,8 @@ def _check_controller(check: Check) -> Finding:
     if check.facts.borrowed:
         return check.ok(f"the controller uses the certificate {check.facts.borrowed}")
     if check.facts.client is None:
+        if check.state.cluster.declared:
+            check = check.showing(generate_certs_dir=check.state.cluster.members[0].settings.generate_certs_dir)
         return check.unknown("the controller has no client certificate for etcd")
     info = check.require(pem.parse_pem(check.facts.client, describe, "the controller's client certificate"))
     is_read = all(member.paths.trusted_ca in member.host.texts for member in check.state.members)
