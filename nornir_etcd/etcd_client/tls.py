@@ -140,12 +140,20 @@ def _shake_hands(tls: SSL.Connection, plain: socket.socket, deadline: float) -> 
                 raise TimeoutError from None
 
 
+def client_context() -> ssl.SSLContext:
+    """Return a TLS context that trusts no CA yet, and that also works through an SSH tunnel."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.minimum_version = ssl.TLSVersion.TLSv1_2
+    # OpenSSL would send an alert to a server that has hung up, which fails on a tunnel's socket with "Broken pipe".
+    context.options |= ssl.OP_IGNORE_UNEXPECTED_EOF
+    return context
+
+
 def unverified_context() -> ssl.SSLContext:
     """Return a TLS context that accepts any certificate, for servers that are not trusted, or not yet."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context = client_context()
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
-    context.minimum_version = ssl.TLSVersion.TLSv1_2
     return context
 
 

@@ -116,6 +116,7 @@ def test_the_last_member_of_a_minor_is_rolled_back_and_continues_when_its_image_
                 run.step("step-finished", "upgrade-member")
             with paused(run):
                 stack.enter_context(without_image(workspace.lab, later, led))
+                stack.enter_context(without_trials(workspace.lab))  # A trial would keep the member from stopping.
             done = run.finish()
         assert done.code == 3, done.out
         assert statuses(done, "upgrade-member", "roll-back-member") == [

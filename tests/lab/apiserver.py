@@ -96,8 +96,8 @@ def _pod(address: str, flags: dict[str, str], pki: str) -> dict[str, object]:
     """Give the manifest as `kubeadm init` writes it, as far as the lab's kubelet and the stand-in have use for it."""
     python = {Path(prefix).resolve() for prefix in ("/usr", "/lib", "/lib64", sys.base_prefix, sys.prefix)}
     mounts = {str(path): str(path) for path in python if not any(path.is_relative_to(it) for it in python - {path})}
-    # The links of a merged /usr: the container has none.
-    mounts |= {link: link for link in ("/lib", "/lib64")} | {FOLDER: FOLDER}
+    # The container has neither the links of a merged /usr, nor one through which Python was installed.
+    mounts |= {link: link for link in ("/lib", "/lib64", sys.base_prefix)} | {FOLDER: FOLDER}
     volumes = [{"hostPath": {"path": pki, "type": "DirectoryOrCreate"}, "name": "k8s-certs"}]
     volume_mounts = [{"mountPath": PKI, "name": "k8s-certs", "readOnly": True}]
     for number, (target, source) in enumerate(sorted(mounts.items())):

@@ -1,7 +1,6 @@
 """Finds a host with an API server, and connects to the cluster as its administrator does."""
 
 import json
-import ssl
 from base64 import b64decode
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -12,7 +11,7 @@ from nornir.core.inventory import Host
 
 from nornir_etcd.apply.undelete.api import ApiServerAccess
 from nornir_etcd.deployment.runtimes.identity import IDENTITY
-from nornir_etcd.etcd_client.tls import use_certificate
+from nornir_etcd.etcd_client.tls import client_context, use_certificate
 from nornir_etcd.exceptions import RemoteError, StepFailed, argument
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.timeout import add_timeout_remedy
@@ -57,7 +56,7 @@ class ControlPlane:
             cluster = config["clusters"][0]["cluster"]
             user = config["users"][0]["user"]
             url = urlsplit(cluster["server"])
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            context = client_context()
             context.load_verify_locations(cadata=b64decode(cluster["certificate-authority-data"]).decode())
             if not user.get("token"):
                 use_certificate(context, *(b64decode(user[f"client-{name}-data"]) for name in ("certificate", "key")))

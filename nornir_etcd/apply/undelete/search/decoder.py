@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import json
 import secrets
-import ssl
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
@@ -22,6 +21,7 @@ from nornir_etcd.apply.undelete.api import READY_PATH, ApiServerAccess, Kubernet
 from nornir_etcd.apply.undelete.search.decoding import Decoder
 from nornir_etcd.deployment.runtimes.identity import FIND_APISERVER, LAUNCH, LAUNCHED_ROOT
 from nornir_etcd.etcd.urls import TEMPORARY_PEER_URL, url_host
+from nornir_etcd.etcd_client.tls import client_context
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.objects import Body, ObjectId
 from nornir_etcd.ssh.result import last_lines
@@ -126,7 +126,7 @@ def start_decoder(plane: ControlPlane, host: Host, member: MemberState, config: 
         port = stack.enter_context(_run_second_process(plane.host, config, files, program))
         target = stack.enter_context(closing(Tunnel(host, config))).listen(address, etcd_port)
         etcd = stack.enter_context(on_controller.connect_when_ready(files, target, timeout=START_SECONDS))
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context = client_context()
         context.load_verify_locations(files["cacert"])
         context.load_cert_chain(files["cert"], files["key"])
         tunnel = stack.enter_context(closing(Tunnel(plane.host, config)))
