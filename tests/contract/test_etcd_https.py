@@ -244,6 +244,23 @@ def test_an_invalid_answer_is_reported_in_one_line_and_in_time(
     assert "\n" not in str(caught.value)
 
 
+def test_a_server_may_end_its_answer_by_hanging_up_behind_a_tunnel(ca: TestCa) -> None:
+    """Like a tunnel's, these sockets refuse a write as soon as the other end is closed."""
+    ours, theirs = socket.socketpair()
+    leaf = ca.leaf("server", ["127.0.0.1"])
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(leaf.cert, leaf.key)
+
+    def serve() -> None:
+        with context.wrap_socket(theirs, server_side=True) as tls:
+            tls.recv(4096)
+            tls.sendall(OK + b"\r\nready")
+
+    threading.Thread(target=serve, daemon=True).start()
+    with https.session("127.0.0.1", 6443, {}, timeout=TIMEOUT, verify=False, dial=lambda *_: ours) as session:
+        assert session.get("/readyz") == (200, b"ready")
+
+
 def test_a_server_that_never_shakes_hands_ends_in_time(ca: TestCa) -> None:
     with closing(socket.create_server(("127.0.0.1", 0))) as listener:
         start = time.monotonic()
