@@ -104,6 +104,28 @@ def test_an_open_a_refusing_and_a_filtered_port_are_distinguished(
     assert sshd.handshakes == 1
 
 
+def test_a_port_that_hangs_up_while_data_is_on_its_way_does_not_end_the_session(
+    sshd: Server, config: Config, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    host = sshd.host()
+    with tunnelled(host, config) as tunnel, socket.create_server(("127.0.0.1", 0)) as listener:
+        connect(host, config)
+        channel = tunnel.channel(*listener.getsockname(), TIMEOUT)
+        send = channel.transport._send_user_message
+
+        def send_late(message):
+            if message.asbytes().endswith(b"late"):
+                channel.close()
+                listener.accept()[0].close()
+                time.sleep(0.2)  # sshd releases the channel's number.
+            send(message)
+
+        monkeypatch.setattr(channel.transport, "_send_user_message", send_late)
+        channel.sendall(b"late")
+        assert run_script(host, config, "echo alive", deadline=20, purpose="answer").stdout == b"alive\n"
+    assert sshd.handshakes == 1
+
+
 def test_nornirs_connection_etcd_goes_through_the_session_of_its_host(
     sshd: Server, config: Config, cluster: EtcdCluster
 ) -> None:
