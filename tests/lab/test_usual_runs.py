@@ -14,7 +14,6 @@ from nornir_etcd.report.document import from_json
 from nornir_etcd.report.fleet import without_ok_findings
 from tests.faults.images import forget_images
 from tests.lab.releases import FORMER, LATER, NEEDS_UPGRADE
-from tests.lab.upgrades import hand_leadership
 from tests.lab.workspace import ETCDCTL, ONE_LEADER, Workspace
 from tests.usual_runs import FOLDER, REPORTS, with_fixed_values
 
@@ -96,7 +95,6 @@ def test_the_usual_runs_print_what_was_saved(fresh_lab: Lab, tmp_path: Path) -> 
 
 def let_the_first_member_lead(workspace: Workspace) -> None:
     """The leader decides the order of an upgrade, and which member sends a backup."""
-    hand_leadership(workspace, "node-1")  # If the command did this, it would be in the history in some runs only.
     run = workspace.run("move-leader", "--to", "node-1")
     assert run.code == 0, run.out
 
