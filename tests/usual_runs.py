@@ -21,8 +21,7 @@ FIXED_VALUES = {
     r"(?<=0123456789abc)  +\d(?=  )": "  0",  # The kubelet may count a planned start as a restart.
     r"\b3\.\d\.\d+\b": "3.x.y",  # The lab has the releases that Debian ships.
     r"\b\d+(?= ok\b| checks need)": "100",  # Some checks only report a while after a member's start.
-    # The test moves the leader only if it must, and stops a member within a second of that.
-    r"(?<=began )(?:during|right after) [a-z-]+": "right after restore",
+    r"(?<=began right after )[a-z-]+": "restore",  # The test moves the leader afterwards only if it must.
     r"(?<=revision )\d+": "7",
     r"(?<=  )(?:leader|follower)(?=  )": "(role)",
 }

@@ -56,7 +56,8 @@ def with_runs_before(findings: Iterable[Finding], runs: Sequence[PastRun]) -> tu
             continue
         name = _run_name(run)
         marked.append(finding.model_copy(update={"evidence": {**finding.evidence, "run": name}}))
-        when = "during" if finding.since and finding.since <= run.last_at else "right after"
+        # The onset is rounded down to a second, so in the run's last second it may be after the end.
+        when = "during" if finding.since and finding.since < run.last_at.replace(microsecond=0) else "right after"
         notes.setdefault(name, f"the fault of {finding.subject} began {when} {name}; see `nornir-etcd history`")
     return marked, list(notes.values())
 

@@ -71,6 +71,7 @@ def test_a_repeated_message_is_counted_but_hides_no_other_error() -> None:
         ([(PROBE_FAILED, 20), (PROBE_FAILED, 25), (PROBE_FAILED, 30), (LOST, 33), (PROBE_FAILED, 35)], 20),
         ([(PROBE_FAILED, 5), (LOST, 33), (PROBE_FAILED, 35)], 33),  # an earlier failure
         ([(LOST, 20), (PROBE_FAILED, 25), (REACHED, 28), (LOST, 33)], 33),
+        ([(REACHED, 14), (PROBE_FAILED, 19), (LOST, 33)], 33),  # as after a restore
         (
             [(REACHED, 2), (PROBE_FAILED, 45), (PROBE_FAILED, 50), (PROBE_FAILED, 55)],
             45,
