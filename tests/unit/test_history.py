@@ -5,8 +5,10 @@ from datetime import timedelta
 from hypothesis import given
 from hypothesis import strategies as st
 
+from nornir_etcd.checks.onset import with_runs_before
 from nornir_etcd.engine.git import commit_of
 from nornir_etcd.model.history import MAX_LINE_BYTES, Record, merge_records, parse_records, run_before
+from nornir_etcd.report.model import Finding
 from tests.unit.builders import NOW
 from tests.unit.repository import git
 
@@ -53,6 +55,15 @@ def test_a_run_that_was_killed_in_a_later_part_is_begun_and_a_failed_part_is_not
     assert (killed.outcome, list(killed.changes)) == ("begun", ["a", "b"])
     (failed,) = merge_records([record(0, "begun"), record(1, "failed"), record(2, "begun"), record(3, "done")])
     assert failed.outcome == "failed"
+
+
+def test_a_fault_only_began_during_a_run_if_its_whole_second_did():
+    runs = merge_records([record(0, "begun"), record(10.5, "done")])
+    for seconds, when in ((9, "during"), (10, "right after")):
+        since = NOW + timedelta(seconds=seconds)
+        finding = Finding(code="container.down", severity="critical", subject="h", message="down", since=since)
+        (note,) = with_runs_before([finding], runs)[1]
+        assert f"began {when} x" in note
 
 
 def test_a_fault_follows_the_last_run_before_it_and_not_its_repair():
