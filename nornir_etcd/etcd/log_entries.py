@@ -21,8 +21,6 @@ If a host loses power, this is the first sign: with 3.5.16, the leader lost the 
 """
 MAX_PROBE_GAP_SECONDS = 15
 """The longest pause between two failed probes that still counts as the same outage."""
-PROBE_DELAY_SECONDS = 6
-"""How long after connecting to a peer a member may still log a failed probe from before."""
 ALARM_RAISED = "alarm raised"
 """The message that every member logs for the first alarm of a kind (Alarm in server/etcdserver/apply.go of 3.5)."""
 
@@ -102,8 +100,9 @@ def peer_lost_at(log: Sequence[LogEntry], member_id: str, now: float) -> datetim
         later = since.timestamp() if since else now
         if (
             probe.time
+            and "error" in probe.fields  # Until its first probe, a member logs this message without one.
             and 0 <= later - probe.time.timestamp() <= MAX_PROBE_GAP_SECONDS
-            and not (connect_times and (probe.time - connect_times[-1]).total_seconds() <= PROBE_DELAY_SECONDS)
+            and not (connect_times and probe.time < connect_times[-1])
         ):
             since = probe.time
     return since

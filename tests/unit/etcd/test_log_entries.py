@@ -71,7 +71,6 @@ def test_a_repeated_message_is_counted_but_hides_no_other_error() -> None:
         ([(PROBE_FAILED, 20), (PROBE_FAILED, 25), (PROBE_FAILED, 30), (LOST, 33), (PROBE_FAILED, 35)], 20),
         ([(PROBE_FAILED, 5), (LOST, 33), (PROBE_FAILED, 35)], 33),  # an earlier failure
         ([(LOST, 20), (PROBE_FAILED, 25), (REACHED, 28), (LOST, 33)], 33),
-        ([(REACHED, 14), (PROBE_FAILED, 19), (LOST, 33)], 33),  # as after a restore
         (
             [(REACHED, 2), (PROBE_FAILED, 45), (PROBE_FAILED, 50), (PROBE_FAILED, 55)],
             45,
@@ -84,9 +83,16 @@ def test_a_repeated_message_is_counted_but_hides_no_other_error() -> None:
 def test_a_peer_is_gone_since_the_first_sign_of_its_last_failure(
     events: list[tuple[str, int]], second: int | None
 ) -> None:
-    lines = [line(*event, **{"remote_peer_id" if event[0] == PROBE_FAILED else "peer_id": "a"}) for event in events]
+    failure = {"remote_peer_id": "a", "error": "i/o timeout"}
+    lines = [line(*event, **(failure if event[0] == PROBE_FAILED else {"peer_id": "a"})) for event in events]
     log = list(parse_log([*lines, line(LOST, 1, peer_id="b")]))
     assert peer_lost_at(log, "a", AT.replace(second=59).timestamp()) == (second and AT.replace(second=second))
+
+
+def test_a_peer_that_has_not_been_probed_yet_has_not_failed() -> None:
+    unprobed = [line(PROBE_FAILED, second, remote_peer_id="a", rtt="0s") for second in (23, 28, 33)]
+    log = list(parse_log([line(REACHED, 18, peer_id="a"), *unprobed, line(LOST, 37, peer_id="a")]))
+    assert peer_lost_at(log, "a", AT.replace(second=59).timestamp()) == AT
 
 
 def test_an_alarm_is_raised_since_the_last_time() -> None:
