@@ -91,7 +91,7 @@ def _logs() -> list[bytes]:
     line = log_samples.line
     milestones = (
         line(log_entries.PEER_ACTIVE, 1, peer_id=peer),
-        line(log_entries.PROBE_FAILED, 30, remote_peer_id=peer),
+        line(log_entries.PROBE_FAILED, 30, remote_peer_id=peer, error="EOF"),
         line(log_entries.PEER_INACTIVE, peer_id=peer),
         line(log_entries.ALARM_RAISED, alarm="NOSPACE"),
     )
