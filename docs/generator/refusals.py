@@ -39,6 +39,7 @@ CODES: Final = {
     "Access": {
         "host.unreadable": "A host could not be read over SSH.",
         "host.not_root": "The SSH user is not root, and did not get root with sudo.",
+        "facts.unread": "The safety checks were asked without the facts that they need. This is a bug of nornir-etcd.",
         "runtime.silent": "The host's container runtime does not answer.",
         "etcd.denied": "etcd refuses the controller.",
         "etcd.unreachable": "The controller cannot ask the members. The cluster may be healthy.",

@@ -36,6 +36,7 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.etcd.answers import MemberStatus
 from nornir_etcd.etcd.http_ports import NoHttp
 from nornir_etcd.exceptions import one_line
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.report.model import Finding, Severity
@@ -71,6 +72,7 @@ class Kind(NamedTuple):
         settings: the variables that hold the check's thresholds.
         rule: the source of the rule; empty if the rule is obvious.
         only: the predicate that decides which subjects the check applies to.
+        needs: the facts that the check needs, besides those that every observation has.
         of_member: whether the subject is a member, and not the cluster.
         description: the rest of the check's docstring.
     """
@@ -82,6 +84,7 @@ class Kind(NamedTuple):
     settings: tuple[str, ...] = ()
     rule: str = ""
     only: Only = always
+    needs: Fact = Fact.NONE
     of_member: bool = False
     description: str = ""
 
@@ -92,6 +95,7 @@ class KindOptions(TypedDict, total=False):
     settings: tuple[str, ...]
     rule: str
     only: Only
+    needs: Fact
 
 
 def declared(facts: ClusterFacts, _subject: str) -> bool:
@@ -286,9 +290,14 @@ OfCluster = Callable[[Check], Findings]
 
 
 class Checks:
-    """A registry of checks. Calling it runs them all: first those for each member, then those for the cluster."""
+    """A registry of checks. Calling it runs them all: first those for each member, then those for the cluster.
 
-    def __init__(self) -> None:
+    Args:
+        needs: the facts that all its checks need, besides their own.
+    """
+
+    def __init__(self, needs: Fact = Fact.NONE) -> None:
+        self._needs = needs
         self.kinds: list[Kind] = []
         self._functions: dict[str, Callable[..., Findings]] = {}
 
@@ -308,7 +317,7 @@ class Checks:
         """Add a check. It replaces one with the same code, as when a cell of a notebook runs twice."""
         self.kinds[:] = [other for other in self.kinds if other.code != kind.code]
         question, _, description = (function.__doc__ or "").partition("\n")
-        self.kinds.append(kind._replace(asks=question, description=description))
+        self.kinds.append(kind._replace(asks=question, description=description, needs=kind.needs | self._needs))
         self._functions[kind.code] = function
         return function
 

@@ -100,12 +100,12 @@ class ChangeRunner:
         command = self.command
         remedy = (command.preflight or Preflight()).without_tls
         if remedy is not None and (refusal := tls_refusal(cluster, command.name, remedy)):
-            situation = read_cluster(command, nr, cluster, run, deep=command.deep == "always")
+            situation = read_cluster(command, nr, cluster, run, command.facts_to_plan)
             refused = Plan(refusals=(refusal, *situation.blocked), final=True)
             return ClusterProgress(situation, self._with_instructions(refused, situation), is_unsupported=True)
-        # A dry run has no final checks, so it needs no deep observation for them.
-        deep = command.deep == "always" or (command.deep == "for checks" and not run.dry_run)
-        situation = read_cluster(command, nr, cluster, run, deep=deep)
+        # If nothing is to be done, the checks judge this observation. A dry run has no checks.
+        facts = command.facts_to_plan if run.dry_run else command.facts_to_check(run.selection)
+        situation = read_cluster(command, nr, cluster, run, facts)
         planned, findings = self.make_plan(situation)
         # A hold of `safe-to-stop` refuses a dry run too.
         if planned.steps and command.locks and (refusal := refusal_for_hold(situation, command.locks)):
@@ -188,9 +188,10 @@ class ChangeRunner:
         except LocksRefused as error:
             return replace(prepared, plan=Plan(refusals=Refusal.all_of("lock.failed", error)), is_locked_out=True)
         progress = replace(progress, notes=(*self.locks.notes, *progress.notes))
-        # No step was applied, for example because another run was faster. The checks still need a deep observation.
-        if self._checks_deeply and not progress.situation.deep:
-            progress = replace(progress, situation=read_again(self.command, progress.situation, deep=True))
+        # No step was applied, for example because another run was faster. The checks still need their facts.
+        facts = self.command.facts_to_check(situation.run.selection)
+        if facts not in progress.situation.observation.facts:
+            progress = replace(progress, situation=read_again(self.command, progress.situation, facts))
         return _with_rollback_note(progress)
 
     def _read_incidents(self, done: ClusterProgress) -> ClusterProgress:
@@ -202,14 +203,10 @@ class ChangeRunner:
         if done.applied.stopped:
             return done
         try:
-            after = read_again(self.command, before, deep=False)
+            after = read_again(self.command, before, self.command.facts_to_check(before.run.selection))
         except NornirEtcdError as error:
             return replace(done, notes=(*done.notes, f"the cluster could not be read after the last step: {error}"))
         return replace(done, situation=after, incidents=find_incidents(before.state, after.state))
-
-    @property
-    def _checks_deeply(self) -> bool:
-        return self.command.deep != "never"
 
     def _context(self, situation: Situation) -> ApplyContext:
         return apply_context_for(situation, self.locks.lost)._replace(
@@ -235,8 +232,8 @@ class ChangeRunner:
         self, before: Situation, applied: Applied, recording: Recording
     ) -> Generator[Stop, None, ClusterProgress]:
         """Plan and apply until there are no differences, a step fails or the operator stops the run."""
-        deep = self._checks_deeply
-        situation = read_again(self.command, before, deep=self.command.deep == "always")
+        facts = self.command.facts_to_check(before.run.selection)
+        situation = read_again(self.command, before, self.command.facts_to_plan)
         first_state = situation.state
         planned = Plan()
         findings: list[Finding] = []
@@ -255,7 +252,7 @@ class ChangeRunner:
                 waves = apply_in_turns(context, planned, situation.observation, must_finish=applied.must_finish)
                 applied.add((yield from waves))
                 # This observation also has what the final checks need, which saves another round trip to the hosts.
-                situation = read_again(self.command, situation, deep=deep)
+                situation = read_again(self.command, situation, facts)
             if not planned.again or applied.has_ended:
                 break
         notes = [*applied.notes, *lasting_notes([earlier for earlier, _ in history], planned, applied)]
@@ -264,7 +261,7 @@ class ChangeRunner:
         if planned.refusals and joins:
             if reason := self.locks.lost() or plan_and_run_rollback(self._context(situation), joins[0], applied):
                 notes.append(f"{applied.learner}: its learner was not removed: {reason}")
-            situation = read_again(self.command, situation, deep=deep)
+            situation = read_again(self.command, situation, facts)
         if applied.stopped and not applied.failed:
             notes.append(STOPPED_NOTE)
         if applied.steps and not applied.failed:
@@ -289,7 +286,7 @@ class ChangeRunner:
         planned, findings = self.make_plan(situation, has_begun=bool(history))
         if is_repeated(planned, situation.content, history):
             time.sleep(SETTLE_SECONDS)
-            situation = read_again(self.command, situation, deep=situation.deep)
+            situation = read_again(self.command, situation, situation.observation.facts)
             planned, findings = self.make_plan(situation, has_begun=True)
         if is_repeated(planned, situation.content, history):
             planned = Plan(refusals=(no_progress_reason(planned, situation.cluster.name),), notes=planned.notes)
@@ -332,7 +329,7 @@ def reread_if_degraded(command: Command, first_state: ClusterState, situation: S
     if not harm(first_state, situation.state):
         return situation
     time.sleep(SETTLE_SECONDS)
-    return read_again(command, situation, deep=situation.deep)
+    return read_again(command, situation, situation.observation.facts)
 
 
 def _with_rollback_note(progress: ClusterProgress) -> ClusterProgress:

@@ -4,13 +4,13 @@
 The work is a command with the usual planner and checks, so a task cannot decide otherwise than `certs` and `verify`.
 """
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Collection
 from functools import partial
 
 from nornir.core.task import Result, Task
 
 from nornir_etcd import checks
-from nornir_etcd.checks.facts import ClusterFacts
+from nornir_etcd.checks.kinds import Checks
 from nornir_etcd.checks.selection import Selection
 from nornir_etcd.engine.checks_list import added_kinds
 from nornir_etcd.engine.command import Command, Locks
@@ -28,7 +28,7 @@ from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.step import Plan, ordered_waves
-from nornir_etcd.report.model import ClusterReport, Finding, Severity
+from nornir_etcd.report.model import ClusterReport, Severity
 from nornir_etcd.workspace import templates, workspace_folder
 
 
@@ -127,7 +127,6 @@ def _carry_out(task: Task, cluster: Cluster, actions: tuple[Action, ...], *, dry
     """Plan the cluster's certificates, and carry out only the steps with these actions."""
     command = Command(
         task.name,
-        deep="never",
         plans=Planner(partial(_plan_only, actions), independent_of=SHORT_STOPS | ROLLOUTS),
         preflight=Preflight(access=None, checks=()),
         locks=Locks(etcd=None, respects_hold=False),
@@ -147,7 +146,7 @@ def _plan_only(actions: Collection[Action], desired: DesiredState, state: Cluste
     return Plan(refusals=planned.refusals) if planned.refusals else Plan(ordered_waves(steps, ()))
 
 
-def _check(task: Task, cluster: Cluster, topics: tuple[Callable[[ClusterFacts], Iterable[Finding]], ...]) -> Result:
+def _check(task: Task, cluster: Cluster, topics: tuple[Checks, ...]) -> Result:
     added_kinds()  # This loads the checks of other packages.
     report = _run_once(task, cluster, Command(task.name, hosts="with running former", checks=topics), topics)
     others = {member.name for member in report.members} - {task.host.name}

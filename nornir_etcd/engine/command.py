@@ -5,13 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
+from nornir_etcd.model.facts import Fact
+
 if TYPE_CHECKING:
     from pathlib import Path
 
     from nornir.core import Nornir
     from nornir.core.inventory import Inventory
 
-    from nornir_etcd.checks.facts import ClusterFacts
+    from nornir_etcd.checks.kinds import Checks
+    from nornir_etcd.checks.selection import Selection
     from nornir_etcd.engine.context import RunContext
     from nornir_etcd.engine.preflight import Preflight
     from nornir_etcd.engine.situation import ClusterProgress, Situation
@@ -20,7 +23,7 @@ if TYPE_CHECKING:
     from nornir_etcd.plan.desired import DesiredState
     from nornir_etcd.plan.planner import Planner
     from nornir_etcd.plan.step import Plan
-    from nornir_etcd.report.model import ClusterReport, Finding
+    from nornir_etcd.report.model import ClusterReport
 
 
 def has_quorum(state: ClusterState) -> bool:
@@ -58,7 +61,6 @@ class Command(NamedTuple):
         hosts: the hosts to read. "with former" adds hosts that leave the cluster, and unlisted members. "with running
             former" adds only the leaving hosts that answer at once, so that a dead one costs little time.
         keeps_modes: whether each member is expected in the deploy mode that it has, even if the inventory differs.
-        deep: when to make a deep observation, which includes hashes and TLS handshakes.
         reads: functions that read more after each observation. Each returns the situation with its results added.
         plans: the planner; None if the command changes nothing.
         preflight: the checks before a change; None for the defaults of `Preflight`.
@@ -83,14 +85,13 @@ class Command(NamedTuple):
     surveys: Callable[[Nornir, Inventory, Sequence[Cluster], frozenset[str]], Mapping[str, object]] | None = None
     hosts: Literal["members", "with former", "with running former", "none"] = "members"
     keeps_modes: bool = False
-    deep: Literal["never", "for checks", "always"] = "for checks"
     reads: tuple[Callable[[Situation], Situation], ...] = ()
     plans: Planner | None = None
     preflight: Preflight | None = None
     asks: tuple[Callable[[Plan, Situation], Situation], ...] = ()
     locks: Locks | None = Locks()
     concludes: Callable[[ClusterProgress], ClusterProgress] | None = None
-    checks: tuple[Callable[[ClusterFacts], Iterable[Finding]], ...] = ()
+    checks: tuple[Checks, ...] = ()
     notes: tuple[Callable[[ClusterState], Iterable[str]], ...] = ()
     describes_backups: bool = False
     adds_to_report: Callable[[ClusterReport, Situation], ClusterReport] | None = None
@@ -109,6 +110,22 @@ class Command(NamedTuple):
     def changes_hosts(self) -> bool:
         """Whether the command may change a host."""
         return self.locks is not None and (self.plans is not None or self.sequence is not None)
+
+    @property
+    def facts_to_plan(self) -> Fact:
+        """The facts that the planner needs."""
+        return self.plans.needs if self.plans else Fact.NONE
+
+    def facts_to_check(self, selection: Selection) -> Fact:
+        """Return the facts for the end of a run: those that the selected checks need, and those of the planner."""
+        facts = Fact.NONE
+        for check in self.checks:
+            for kind in check.kinds:
+                if selection.selects(kind.code):
+                    facts |= kind.needs
+        if self.plans is None:
+            return facts | Fact.LOGS  # Any finding may get the time at which its problem began.
+        return self.plans.needs | (facts & ~Fact.ONLY_READING)
 
     def hosts_in(self, cluster: Cluster) -> tuple[Member, ...]:
         """Return the members whose hosts the command always reads."""

@@ -7,13 +7,17 @@ from copy import copy
 
 from nornir.core import Nornir
 from nornir.core.inventory import Host, Hosts, Inventory
+from nornir.core.plugins.connections import ConnectionPlugin
 from nornir.core.plugins.runners import RunnerPlugin
 from nornir.core.state import GlobalState
 from nornir.core.task import AggregatedResult, Task
 
-from nornir_etcd.ssh.session import BEGUN_LOGIN, usable_session
+from nornir_etcd.ssh.session import BEGUN_LOGIN, EtcdSsh, keep_session, usable_session
 from nornir_etcd.ssh.session import CONNECTION_NAME as SSH
-from nornir_etcd.util.threads import in_this_context
+from nornir_etcd.util.threads import ThreadPool, in_this_context
+
+MAX_KEPT_SESSIONS = 100
+"""The number of hosts up to which a Nornir object keeps their SSH sessions. Each has a thread and a socket."""
 
 _IS_WITHIN_DRY_RUN: ContextVar[bool] = ContextVar("is_within_dry_run", default=False)
 
@@ -50,16 +54,15 @@ def isolated_nornir(nr: Nornir, hosts: Iterable[Host], *, dry_run: bool = False)
     """Yield a Nornir object with copies of these hosts, and a state of its own.
 
     An earlier task may have left failed hosts, a tunnel or a dead session, each of which would change what a run sees.
-    So the copies borrow only working SSH sessions. New connections are closed at the end, and the caller's stay open.
+    So the copies borrow only working SSH sessions. At the end, the hosts of `nr` get the new SSH sessions, as they do
+    from any Nornir task: the next run needs no login, and `nr.close_connections()` closes them. All other new
+    connections are closed.
     """
-    copies = Hosts()
-    borrowed = {}
-    for host in hosts:
-        copies[host.name] = copy(host)
-        session = borrowed[host.name] = usable_session(host)
-        copies[host.name].connections = {SSH: session} if session else {}
-        if BEGUN_LOGIN in host.connections:  # it was begun for this run
-            copies[host.name].connections[BEGUN_LOGIN] = host.connections.pop(BEGUN_LOGIN)
+    originals = {host.name: host for host in hosts}
+    found = {name: host.connections[SSH] for name, host in originals.items() if SSH in host.connections}
+    with ThreadPool(max_workers=len(found) or 1) as pool:  # Each test waits for a round trip.
+        borrowed = dict(zip(found, pool.map(usable_session, (originals[name] for name in found)), strict=True))
+    copies = Hosts({name: _copy_with(host, borrowed.get(name)) for name, host in originals.items()})
     inventory = Inventory(copies, nr.inventory.groups, nr.inventory.defaults)
     config = copy(nr.config)
     config.core = copy(config.core)
@@ -67,6 +70,24 @@ def isolated_nornir(nr: Nornir, hosts: Iterable[Host], *, dry_run: bool = False)
     try:
         yield Nornir(inventory, config, GlobalState(dry_run=dry_run), nr.processors, _ContextRunner(nr.runner))
     finally:
-        for host in copies.values():
-            for name in [name for name, plugin in host.connections.items() if plugin is not borrowed[host.name]]:
-                host.close_connection(name)
+        keepers = nr.inventory.hosts if len(nr.inventory.hosts) <= MAX_KEPT_SESSIONS else {}
+        for name, host in copies.items():
+            original = originals[name]
+            kept = borrowed.get(name)
+            session = host.connections.get(SSH)
+            # A run in another thread may have left its session meanwhile, and a third one may be using it.
+            is_free = keepers.get(name) is original and original.connections.get(SSH) is found.get(name)
+            if is_free and isinstance(session, EtcdSsh) and session is not kept:
+                keep_session(original, session)
+                kept = session
+            for connection in [connection for connection, plugin in host.connections.items() if plugin is not kept]:
+                host.close_connection(connection)
+
+
+def _copy_with(host: Host, session: ConnectionPlugin | None) -> Host:
+    """Return a copy of a host that has only this SSH session, and takes over a login that was begun for this run."""
+    copied = copy(host)
+    copied.connections = {SSH: session} if session else {}
+    if BEGUN_LOGIN in host.connections:
+        copied.connections[BEGUN_LOGIN] = host.connections.pop(BEGUN_LOGIN)
+    return copied

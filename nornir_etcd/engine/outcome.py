@@ -10,7 +10,6 @@ from nornir_etcd.checks.absence import with_absence
 from nornir_etcd.checks.causes import RANKS, with_causes
 from nornir_etcd.checks.data import backups
 from nornir_etcd.checks.facts import ClusterFacts
-from nornir_etcd.checks.kinds import Checks
 from nornir_etcd.checks.members import consensus
 from nornir_etcd.checks.onset import with_onset, with_runs_before
 from nornir_etcd.checks.restarting import with_restarts
@@ -132,7 +131,7 @@ def _final_findings(command: Command, situation: Situation) -> Generator[Stop, N
         yield Stop(command.checks[index:])
         findings += check(situation.evidence)
     if situation.run.selection.check:
-        kinds = [kind for check in command.checks if isinstance(check, Checks) for kind in check.kinds]
+        kinds = [kind for check in command.checks for kind in check.kinds]
         findings += unchecked_findings(findings, kinds, situation.evidence)
     situation.announce("verified")
     return findings
@@ -141,7 +140,8 @@ def _final_findings(command: Command, situation: Situation) -> Generator[Stop, N
 def _read_running_change(command: Command, situation: Situation, findings: list[Finding]) -> RunningChange | None:
     """Read which members another run is restarting, if a verification has found problems that this may explain."""
     is_verification = command.plans is None and restarting.check in command.checks
-    if is_verification and any(map(restarting.may_explain, findings)):
+    selected = (finding for finding in findings if situation.run.selection.selects(finding.code))
+    if is_verification and any(map(restarting.may_explain, selected)):
         return observe_running_change(situation.nr, situation.state)
     return None
 

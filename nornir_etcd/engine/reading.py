@@ -7,9 +7,7 @@ from datetime import UTC, datetime
 from nornir.core import Nornir
 
 from nornir_etcd.apply.stops import Stop
-from nornir_etcd.checks.certificates import exposure
 from nornir_etcd.checks.data import backups, encryption
-from nornir_etcd.checks.members.data import HASH_CODE
 from nornir_etcd.engine.backup_ages import start_reading_backups
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.comparison import compare_snapshots
@@ -18,6 +16,7 @@ from nornir_etcd.engine.nights import read_night
 from nornir_etcd.engine.situation import Situation, desired_state
 from nornir_etcd.etcd_client.borrowed import borrowed_files
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.observation import ApiServerState, ClusterObservation
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import observe
@@ -36,13 +35,7 @@ from nornir_etcd.signers.store import store_of
 
 
 def read_cluster(  # noqa: PLR0913 - the run, and how much to read
-    command: Command,
-    nr: Nornir,
-    cluster: Cluster,
-    run: RunContext,
-    *,
-    deep: bool,
-    before: Situation | None = None,
+    command: Command, nr: Nornir, cluster: Cluster, run: RunContext, facts: Fact, *, before: Situation | None = None
 ) -> Situation:
     """Observe a cluster, and determine its expected state.
 
@@ -51,28 +44,28 @@ def read_cluster(  # noqa: PLR0913 - the run, and how much to read
         nr: Nornir with exactly the hosts of the cluster.
         cluster: the cluster as defined in the inventory.
         run: the data that all clusters of the run share.
-        deep: read everything that the checks need.
+        facts: what to read besides that which every observation has.
         before: the run's previous situation, whose inputs and notes are kept.
 
     Raises:
         NornirEtcdError: something on the controller cannot be read, such as the store of the backups.
     """
     stored = store_of(cluster).read()
-    observation = _observe_for_command(command, nr, cluster, run, deep=deep)
+    observation = _observe_for_command(command, nr, cluster, run, facts)
     store = with_installed(stored, cluster_state(cluster, observation).members, datetime.now(tz=UTC))
     if store.outdated and not any(map(borrowed_files, nr.inventory.hosts.values())):
         borrow_from_hosts(nr, cluster, observation.hosts)  # The members may no longer accept this copy's certificate.
-        observation = _observe_for_command(command, nr, cluster, run, deep=deep)
+        observation = _observe_for_command(command, nr, cluster, run, facts)
     surveyed = [run.surveyed[cluster.name]] if cluster.name in run.surveyed else []
     inputs = before.desired.inputs if before else (*command.inputs, *surveyed)
     if command.keeps_modes and before is None:
         as_found, unmoved = in_present_modes(cluster_state(cluster, observation))
         if unmoved.names:  # What runs on a host is only visible in its own deploy mode.
             cluster = as_found
-            observation = _observe_for_command(command, nr, cluster, run, deep=deep)
+            observation = _observe_for_command(command, nr, cluster, run, facts)
             inputs = (*inputs, unmoved)
     desired = desired_state(nr, cluster, run, store, observation).with_inputs(*inputs)
-    situation = Situation(nr, run, store, observation, desired, cluster, deep, notes=before.notes if before else ())
+    situation = Situation(nr, run, store, observation, desired, cluster, notes=before.notes if before else ())
     if needs_snapshots(situation.state):
         situation = compare_snapshots(situation)
     situation.announce("observed")
@@ -81,9 +74,9 @@ def read_cluster(  # noqa: PLR0913 - the run, and how much to read
     return situation
 
 
-def read_again(command: Command, before: Situation, *, deep: bool) -> Situation:
+def read_again(command: Command, before: Situation, facts: Fact) -> Situation:
     """Observe the cluster again, and keep the expected cluster, the inputs and the notes of `before`."""
-    return read_cluster(command, before.nr, before.cluster, before.run, deep=deep, before=before)
+    return read_cluster(command, before.nr, before.cluster, before.run, facts, before=before)
 
 
 def read_for_checks(
@@ -93,7 +86,7 @@ def read_for_checks(
     yield Stop((read_backups, read_cluster, read_encryption))
     with_backups = read_backups(command, nr, cluster, run)
     yield Stop((read_cluster, read_encryption))
-    situation = with_backups(read_cluster(command, nr, cluster, run, deep=command.deep != "never"))
+    situation = with_backups(read_cluster(command, nr, cluster, run, command.facts_to_check(run.selection)))
     yield Stop((read_encryption,))
     return read_encryption(command, situation)
 
@@ -124,34 +117,24 @@ def read_encryption(command: Command, situation: Situation) -> Situation:
 
 
 def _observe_for_command(
-    command: Command, nr: Nornir, cluster: Cluster, run: RunContext, *, deep: bool
+    command: Command, nr: Nornir, cluster: Cluster, run: RunContext, facts: Fact
 ) -> ClusterObservation:
     ssh = run.options.ssh and cluster.declared
-    only_reads = command.plans is None  # After a change, a measurement of the disk would only show the member's start.
+    only_reads = command.plans is None
     reads_unlisted = command.hosts == "with former"
-    exposes = only_reads and exposure.check in command.checks and any(map(run.selection.selects, exposure.CODES))
-    observation = observe(
-        nr,
-        cluster,
-        host_details=True,
-        deep=deep,
-        hashes=not only_reads or run.selection.selects(HASH_CODE),
-        ssh=ssh,
-        measure=only_reads,
-        earlier=run.options.scrapes,
-        sockets=exposes,
-    )
-    if deep:
+    # A finding about a member that is down may draw on any fact of the hosts, for its cause or its remedy.
+    observation = observe(nr, cluster, facts, if_degraded=Fact.GATE, ssh=ssh, earlier=run.options.scrapes)
+    if Fact.METRICS in facts:
         observation = with_compact_revisions(nr, cluster_state(cluster, observation))
     if reads_unlisted:
         observation = replace(observation, unlisted=observe_unlisted(nr, cluster, observation))
-    if (deep or reads_unlisted) and any(host.has_crashed for host in observation.hosts.values()):
+    if (Fact.LOGS in facts or reads_unlisted) and any(host.has_crashed for host in observation.hosts.values()):
         observation = replace(observation, crash_logs=observe_crash_logs(nr, cluster, observation))
     if only_reads and silent_processes(observation):
         observation = replace(observation, processes=observe_processes(nr, cluster_state(cluster, observation)))
-    if deep and only_reads and observation.witnesses:
+    if Fact.LOGS in facts and only_reads and observation.witnesses:
         observation = replace(observation, milestones=observe_milestones(nr, cluster, observation))
-    if exposes:
+    if Fact.EXPOSURE in facts:
         exposures = observe_exposures(nr, cluster_state(cluster, observation), ssh=ssh)
         observation = replace(observation, exposures=exposures)
     return observation

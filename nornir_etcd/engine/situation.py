@@ -51,7 +51,6 @@ class Situation:
         observation: the state of hosts and members.
         desired: the expected state.
         given: the expected cluster before `with_host_details` has added facts from its hosts.
-        deep: whether the observation has everything that the checks need.
         blocked: refusals from the command's `reads`. If there are any, the planner is not called.
         notes: notes for the operator from the command's `reads` and `asks`.
         keeps_releases: whether the checks accept the previous release on a member that is not upgraded yet.
@@ -67,7 +66,6 @@ class Situation:
     observation: ClusterObservation
     desired: DesiredState
     given: Cluster
-    deep: bool
     blocked: tuple[Refusal, ...] = ()
     notes: tuple[str, ...] = ()
     keeps_releases: bool = False

@@ -202,7 +202,7 @@ def work(job: Job) -> WorkerAnswer:
         raise NornirEtcdError(f"worker on {os.uname().nodename}: {error}") from None
     events: list[Event] = []
     command = job.command._replace(checks=tuple(SUBJECTS[position] for position in job.checks))
-    with use_option_names(job.option_names), interruptible() as interruption:
+    with use_option_names(job.option_names), interruptible() as interruption, nr:
         run = job.run._replace(
             options=job.run.options._replace(events=events.append),
             templates=texts,

@@ -156,7 +156,7 @@ class MemberState(Member):
     def quota(self) -> Maybe[int]:
         """The bytes at which the member rejects writes; negative if it has no quota.
 
-        Only etcd 3.6 and later report the quota in their status, and only a deep observation has the metrics. The
+        Only etcd 3.6 and later report the quota in their status, and the metrics may not have been read. The
         inventory is no source, because its value may be a default, or not rolled out yet.
         """
         if self.status is not None and self.status.db_size_quota:

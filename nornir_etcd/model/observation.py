@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Literal, NamedTuple
 from nornir_etcd.etcd.answers import Alarm, HashKv, MemberInfo, MemberList, MemberStatus, Metrics, Probes
 from nornir_etcd.exceptions import RemoteError
 from nornir_etcd.model.denial import Denial
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.start import LastStart
 from nornir_etcd.model.stuck import ProcessView
@@ -47,7 +48,7 @@ class EndpointObservation(NamedTuple):
     members: Maybe[MemberList] = NOT_READ
     alarms: Maybe[tuple[Alarm, ...]] = NOT_READ
     read_seconds: Maybe[float] = NOT_READ  # latency of a linearizable read
-    # The following values are only read by a deep observation.
+    # The following values are only read on request: see `Fact`.
     hash: Maybe[HashKv] = NOT_READ
     metrics: Maybe[Metrics] = NOT_READ
     probes: Maybe[Probes] = NOT_READ
@@ -201,7 +202,7 @@ class SpareFile(NamedTuple):
 
 
 class HostDetails(NamedTuple):
-    """A host's properties that matter to etcd. They are read before a change, in the observation's round trip."""
+    """A host's properties that matter to etcd. Most of them are only read on request: see `Fact`."""
 
     offset: Maybe[ClockOffset] = NOT_READ
     missing_tools: Maybe[tuple[str, ...]] = NOT_READ
@@ -241,25 +242,26 @@ class HostObservation:
     data_owners: Maybe[frozenset[int]] = NOT_READ  # user IDs that own the data directory and its content
     # The other services that share etcd's binary, each with the release that it runs.
     beside: Mapping[str, str] = field(default_factory=dict)
-    packages: Mapping[str, str] = field(default_factory=dict)  # the OS package of the unit and the binary, by path
+    # The OS package of the unit and the binary, by path.
+    packages: Maybe[Mapping[str, str]] = field(default_factory=dict)
     listeners: Maybe[tuple[Listener, ...]] = NOT_READ  # the sockets on etcd's ports
     sources: Maybe[tuple[str, ...]] = NOT_READ  # addresses that the host uses to connect to the other members
     has_address: Maybe[bool] = NOT_READ  # whether the member's address is one of the host's
     addresses: Maybe[frozenset[str]] = NOT_READ  # the addresses of the host's interfaces
     apiserver: Maybe[ApiServerState | None] = NOT_READ  # None: the host runs none
-    host_details: Maybe[HostDetails] = NOT_READ  # read if something may be changed on the host
-    # The reason why each peer rejects the member's TLS handshake, by address. Only a deep observation reads this.
+    host_details: Maybe[HostDetails] = NOT_READ
+    # The reason why each peer rejects the member's TLS handshake, by address.
     handshakes: dict[str, str] = field(default_factory=dict)
     has_selinux: bool = False  # whether SELinux is enforcing or permissive
     denials: tuple[AccessDenial, ...] = ()  # what SELinux has lately denied to etcd or to a runtime
     refuses_ssh: bool = False  # whether nothing listens on its SSH port
-    boot: Maybe[Boot] = NOT_READ  # read with the host details
+    boot: Maybe[Boot] = NOT_READ
     other_etcds: Maybe[tuple[OtherEtcd, ...]] = NOT_READ  # not in the inventory; only read before the machine stops
     process: Process | None = field(default=None, repr=False)  # None: no etcd on its ports is known to be the member
     failure: Refusal | None = field(default=None, compare=False)  # `error` as a refusal, if reading has failed
     # All sockets of the member's process; empty if the process is unclear, or its sockets were not read.
     targets: tuple[ExposureTarget, ...] = ()
-    last_start: Maybe[LastStart] | None = field(default=None, repr=False)  # None: host details were not asked for
+    last_start: Maybe[LastStart] | None = field(default=None, repr=False)  # None: it was not asked for
 
     @property
     def unreadable(self) -> Refusal:
@@ -322,6 +324,7 @@ class ClusterObservation:
     taken_at: float  # seconds since the epoch, controller's clock
     hosts: dict[str, HostObservation]
     endpoints: dict[str, EndpointObservation]  # by host name
+    facts: Fact = Fact.ALL  # what was asked for; a host or a member may still have failed to show it
     # Live members that are not in the inventory, by ID; only read if the run is about membership.
     unlisted: dict[int, EndpointObservation] = field(default_factory=dict)
     # The log of an etcd that has data but does not run, by host name; only read to find damaged data.
@@ -342,7 +345,7 @@ class ClusterObservation:
     ready_apiservers: frozenset[str] = frozenset()
     # Why it is not known whether a running API server is ready, by host name.
     unclear_apiservers: dict[str, str] = field(default_factory=dict)
-    # What each member serves without a certificate, by host name; only read by a command that just checks.
+    # What each member serves without a certificate, by host name.
     exposures: dict[str, Exposure] = field(default_factory=dict)
 
     @property

@@ -5,7 +5,8 @@ moments, and a firewall may hide a member from the controller. Neither must make
 whatever the first answers leave in doubt is read again:
 
 1. A member that the controller cannot reach is queried through its host's SSH session.
-2. A host is read again if a member may have started just after the first reading.
+2. A host is read again if a member may have started just after the first reading. If only a few facts were asked for,
+   and something is amiss, the caller may have all hosts read again, with the facts that could explain it.
 3. A host that cannot reach a healthy peer also probes the addresses of that peer's other URLs.
 4. The whole observation is repeated if a member that has just started may be too busy to answer, or about to crash.
 
@@ -15,7 +16,7 @@ finds the data. A healthy cluster that the controller can reach needs none of th
 """
 
 import time
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Collection, Mapping
 from contextlib import ExitStack, closing
 from functools import partial
 from typing import Any
@@ -30,7 +31,8 @@ from nornir_etcd.etcd_client.route import KeptSession, lacks_files, switch_to_tu
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.definition import advertised_address
-from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.facts import Fact
+from nornir_etcd.model.member_state import MemberState, known_status
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
 from nornir_etcd.model.own_urls import further_peer_addresses
 from nornir_etcd.model.paths import layout
@@ -57,17 +59,14 @@ MAX_REPEATS = 2
 """Maximum repeats of an observation for a member that has just started. Each can take about `etcd_timeout`."""
 
 
-def observe(  # noqa: PLR0913 - one keyword for each part
+def observe(  # noqa: PLR0913 - the cluster, and what to read
     nr: Nornir,
     cluster: Cluster,
+    facts: Fact = Fact.INSTALLED,
     *,
-    host_details: bool = False,
+    if_degraded: Fact = Fact.NONE,
     ssh: bool = True,
-    deep: bool = False,
-    hashes: bool = True,
-    measure: bool = False,
     earlier: Mapping[str, Scrape] | None = None,
-    sockets: bool = False,
 ) -> ClusterObservation:
     """Observe a whole cluster: hosts and endpoints in parallel.
 
@@ -76,22 +75,12 @@ def observe(  # noqa: PLR0913 - one keyword for each part
     Args:
         nr: Nornir with exactly the hosts of the cluster.
         cluster: the cluster.
-        host_details: also read the host details that preflight checks.
+        facts: what to read besides that which every observation has.
+        if_degraded: the facts of the hosts to read in addition, if a host or a member shows a problem.
         ssh: whether to read the hosts. If not, their state is unknown, and members are only queried directly.
-        deep: also read /metrics, the probes, the cluster's version, and whether authentication is on. With
-            `host_details`, also test whether the members accept each other.
-        hashes: with `deep`, also read those hashes of the members' keys that no client has to wait for.
-        measure: with `deep`, also measure the members' disk latency between two scrapes of their metrics.
-        earlier: the scrapes of an earlier run, by host name. The measurement starts from them.
-        sockets: also list all sockets on which the members listen.
+        earlier: the scrapes of an earlier run, by host name. The measurement of the disks starts from them.
     """
-    read_hosts = partial(
-        _observe_hosts, nr, cluster, ssh=ssh, host_details=host_details, handshakes=deep, sockets=sockets
-    )
-    add_hashes = partial(with_hashes, nr, cluster) if hashes else dict
-    observe_once = partial(
-        _observe_once, nr, cluster, read_hosts, add_hashes, ssh=ssh, deep=deep, measure=measure, earlier=earlier
-    )
+    observe_once = partial(_observe_once, nr, cluster, facts, if_degraded=if_degraded, ssh=ssh, earlier=earlier)
     observation = observe_once()
     for _ in range(MAX_REPEATS):
         if any(map(may_be_between_crashes, cluster_state(cluster, observation).members)):
@@ -102,23 +91,17 @@ def observe(  # noqa: PLR0913 - one keyword for each part
     return observation
 
 
-def _observe_once(  # noqa: PLR0913 - one keyword for each part
-    nr: Nornir,
-    cluster: Cluster,
-    read_hosts: Callable[..., Hosts],
-    add_hashes: Callable[[Endpoints], Endpoints],
-    *,
-    ssh: bool,
-    deep: bool,
-    measure: bool,
-    earlier: Mapping[str, Scrape] | None,
+def _observe_once(  # noqa: PLR0913 - as `observe`
+    nr: Nornir, cluster: Cluster, facts: Fact, *, if_degraded: Fact, ssh: bool, earlier: Mapping[str, Scrape] | None
 ) -> ClusterObservation:
-    nr.data.reset_failed_hosts()
+    deep = bool(facts & (Fact.AUTH | Fact.METRICS))
+    read_hosts = partial(_observe_hosts, nr, cluster, ssh=ssh, facts=facts)
+    add_hashes = partial(with_hashes, nr, cluster) if Fact.HASHES in facts else dict
     scrapes = dict(earlier or {})
-    for host in nr.inventory.hosts.values():
-        forget_flags(host)
+    _forget_last_observation(nr)
     with ExitStack() as stack:
         kept = {name: stack.enter_context(closing(KeptSession())) for name in nr.inventory.hosts if deep}
+        query_deeper = partial(_query_deeper, nr, cluster, facts=facts, earlier=scrapes, kept=kept)
         with ThreadPool(max_workers=1) as pool:
             reading = pool.submit(read_hosts, nr.inventory.hosts)
             if ssh and any(lacks_files(host, cluster.member(name)) for name, host in nr.inventory.hosts.items()):
@@ -130,14 +113,18 @@ def _observe_once(  # noqa: PLR0913 - one keyword for each part
             examined = None
             hashed: Endpoints = {}
             is_settled = deep and all(map(_is_clearly_healthy, direct.values()))
-            if deep and measure and ssh and (first := _take_first_scrapes(nr, cluster, endpoints, scrapes, kept)):
+            if Fact.LATENCY in facts and ssh and (first := _take_first_scrapes(nr, cluster, endpoints, scrapes, kept)):
                 scrapes |= first  # The second scrapes follow after the hosts are read, so that some time passes.
                 hashed = add_hashes(_with_metrics(direct, first)) if is_settled else {}
             elif is_settled:
-                examined = add_hashes(_query_deeper(nr, cluster, direct, scrapes if measure else None, kept))
+                examined = add_hashes(query_deeper(direct))
         hosts = reading.result()
         if ssh:
             endpoints |= _query_through_ssh(nr, cluster, hosts, endpoints, kept)
+        if if_degraded not in facts and is_degraded(hosts, endpoints):
+            facts |= if_degraded
+            read_hosts = partial(read_hosts, facts=facts)
+            hosts |= read_hosts([name for name, host in hosts.items() if host.error is None])
         hosts |= read_hosts(hosts_to_reread(cluster, hosts, endpoints))
         endpoints = discard_replaced_answers(hosts, endpoints)
         names, further = _extra_peer_probes(cluster, ClusterObservation(0.0, hosts, endpoints))
@@ -146,14 +133,20 @@ def _observe_once(  # noqa: PLR0913 - one keyword for each part
             remember_flags(nr.inventory.hosts[name], MemberState.of(cluster.member(name), observed))
         if examined is not None and endpoints == direct:  # Reading the hosts has not changed any member's answers.
             unanswered = {name: endpoint for name, endpoint in examined.items() if isinstance(endpoint.probes, NoHttp)}
-            endpoints = examined | _query_deeper(nr, cluster, unanswered, scrapes if measure else None, kept)
+            endpoints = examined | query_deeper(unanswered)
         elif hashed and endpoints == direct:
-            endpoints = _query_deeper(nr, cluster, hashed, scrapes, kept)
+            endpoints = query_deeper(hashed)
         elif deep:
-            endpoints = add_hashes(_query_deeper(nr, cluster, endpoints, scrapes if measure else None, kept))
+            endpoints = add_hashes(query_deeper(endpoints))
     replacing = [name for name, host in hosts.items() if not isinstance(host.data, Unknown) and host.data.is_replacing]
     new_writes = run_on_hosts(nr, read_new_writes, hosts=replacing, cluster=cluster)
-    return ClusterObservation(taken_at=time.time(), hosts=hosts, endpoints=endpoints, new_writes=new_writes)
+    return ClusterObservation(time.time(), hosts, endpoints, facts, new_writes=new_writes)
+
+
+def _forget_last_observation(nr: Nornir) -> None:
+    nr.data.reset_failed_hosts()
+    for host in nr.inventory.hosts.values():
+        forget_flags(host)
 
 
 def _with_metrics(endpoints: Endpoints, scrapes: Mapping[str, Scrape]) -> Endpoints:
@@ -168,6 +161,16 @@ def _is_clearly_healthy(endpoint: EndpointObservation) -> bool:
     Any other member may be queried again after its host is read, and the deep queries would then run twice.
     """
     return is_healthy(endpoint) and endpoint.peer_port is True
+
+
+def is_degraded(hosts: Hosts, endpoints: Endpoints) -> bool:
+    """Return whether anything is amiss whose cause or remedy may depend on further facts about the hosts."""
+    statuses = filter(None, map(known_status, endpoints.values()))
+    return (
+        not all(_is_clearly_healthy(endpoint) and endpoint.alarms == () for endpoint in endpoints.values())
+        or any(host.error is not None or host.is_idle for host in hosts.values())
+        or len({status.version for status in statuses}) > 1
+    )
 
 
 def hosts_to_reread(cluster: Cluster, hosts: Hosts, endpoints: Endpoints) -> set[str]:
@@ -286,10 +289,8 @@ def _take_first_scrapes(
     return {name: scrape for name, scrape in scrapes.items() if not isinstance(scrape, Unknown)}
 
 
-def _query_deeper(
-    nr: Nornir, cluster: Cluster, endpoints: Endpoints, earlier: dict[str, Scrape] | None, kept: KeptSessions
-) -> Endpoints:
-    """Run the deep queries on these members in parallel."""
+def _query_deeper(nr: Nornir, cluster: Cluster, endpoints: Endpoints, **arguments: Any) -> Endpoints:
+    """Run the deep queries on these members in parallel. The arguments are those of `observe_deeper`."""
     return run_on_hosts(
         nr,
         observe_deeper,
@@ -297,6 +298,5 @@ def _query_deeper(
         endpoints,
         cluster=cluster,
         endpoints=endpoints,
-        earlier=earlier,
-        kept=kept,
+        **arguments,
     )

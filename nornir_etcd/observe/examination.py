@@ -21,6 +21,7 @@ from nornir_etcd.exceptions import (
     NornirEtcdError,
 )
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.observation import EndpointObservation
 from nornir_etcd.observe.metrics import METRICS_PATH, measure_metrics, scrape
 from nornir_etcd.ssh.tunnel import existing_tunnel
@@ -34,12 +35,13 @@ NO_ANSWER = 0
 REFUSED = Unknown("not asked: the client port refuses connections")
 
 
-def observe_deeper(
+def observe_deeper(  # noqa: PLR0913 - what to read, and what is known
     task: Task,
     cluster: Cluster,
     *,
     endpoints: Mapping[str, EndpointObservation],
-    earlier: Mapping[str, Scrape] | None,
+    facts: Fact,
+    earlier: Mapping[str, Scrape],
     kept: Mapping[str, KeptSession],
 ) -> EndpointObservation:
     """Run the queries of `examine` on an observed member, through the same connection.
@@ -48,7 +50,8 @@ def observe_deeper(
         task: the Nornir task.
         cluster: the host's cluster.
         endpoints: the previous observations, by host name.
-        earlier: earlier scrapes of the metrics, by host name; None if the disk is not measured.
+        facts: the facts to read.
+        earlier: earlier scrapes of the metrics, by host name.
         kept: the HTTPS connections of the previous observations, by host name.
 
     Returns:
@@ -57,27 +60,25 @@ def observe_deeper(
     host = task.host
     member = cluster.member(host.name)
     route = Route(host, task.nornir.config, member, existing_tunnel(host), kept.get(host.name))
-    return examine(endpoints[host.name], route, (earlier or {}).get(host.name), measure=earlier is not None)
+    return examine(endpoints[host.name], route, facts, earlier.get(host.name))
 
 
 def examine(
-    endpoint: EndpointObservation,
-    route: Route,
-    first: Scrape | None = None,
-    *,
-    measure: bool = False,
+    endpoint: EndpointObservation, route: Route, facts: Fact = Fact.DEEP, first: Scrape | None = None
 ) -> EndpointObservation:
     """Run the deep queries on a member if it can be reached, and return its observation with the answers.
 
     Args:
         endpoint: the previous observation.
         route: the route to the member.
+        facts: the facts to read. Whether authentication is on is always read.
         first: an earlier scrape of its metrics.
-        measure: whether to measure the disk between two scrapes.
     """
     if endpoint.blind is not None or endpoint.client_port is not True or endpoint.replaced_cluster:
         causes = (endpoint.blind, endpoint.replaced_cluster and endpoint.status, endpoint.client_port, REFUSED)
         return unexamined_endpoint(endpoint, next(cause for cause in causes if isinstance(cause, Unknown)))
+    if Fact.METRICS not in facts:
+        return endpoint._replace(auth=_query_auth_enabled(endpoint, route))
     # This is a second attempt, now that the member's flags are known. The gRPC queries need not be repeated.
     if isinstance(endpoint.probes, NoHttp):
         endpoint, last_scrape = _query_probes(endpoint, route)
@@ -87,7 +88,7 @@ def examine(
             endpoint, last_scrape = _query_probes(endpoint, route)
         endpoint = endpoint._replace(auth=auth.result())
     # The disk is measured after the queries, because that may have to wait for another scrape.
-    metrics = read_or_unknown(lambda: measure_metrics(route, last_scrape, first, measure=measure))
+    metrics = read_or_unknown(lambda: measure_metrics(route, last_scrape, first, measure=Fact.LATENCY in facts))
     return endpoint._replace(metrics=metrics)
 
 

@@ -11,6 +11,7 @@ from nornir_etcd.etcd.answers import Metrics
 from nornir_etcd.etcd.metrics import read_metrics
 from nornir_etcd.etcd_client.route import Route
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.member_state import known_status
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import is_healthy
@@ -37,7 +38,7 @@ def observe_for_gate(nr: Nornir, cluster: Cluster, *, deep: bool = False, ssh: b
         deep: also read the metrics, the probes and the hashes.
         ssh: whether to read the hosts.
     """
-    observation = observe(nr, cluster, host_details=True, deep=deep, ssh=ssh)
+    observation = observe(nr, cluster, Fact.GATE | Fact.DEEP if deep else Fact.GATE, ssh=ssh)
     if not deep:
         observation = _add_metrics(nr, cluster, observation)
     if _lacks_connection(observation):

@@ -14,6 +14,7 @@ from nornir_etcd.etcd import versions
 from nornir_etcd.exceptions import AuthenticationFailed, HostKeyUnknown, HostRefused, NornirEtcdError
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.definition import image_of
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.in_place import newest_tag, settings_as_found
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import MAX_CLOCK_OFFSET_SECONDS, ClockOffset, HostObservation
@@ -42,24 +43,14 @@ narrow the offset down.
 """
 
 
-def observe_host(  # noqa: PLR0913 - one keyword for each part
-    task: Task,
-    cluster: Cluster,
-    *,
-    host_details: bool = False,
-    further: Sequence[str] = (),
-    handshakes: bool = False,
-    sockets: bool = False,
-) -> Result:
+def observe_host(task: Task, cluster: Cluster, facts: Fact = Fact.INSTALLED, further: Sequence[str] = ()) -> Result:
     """Read the host over SSH, in one round trip.
 
     Args:
         task: the Nornir task.
         cluster: the host's cluster, as `nornir_etcd.clusters_in` gives it.
-        host_details: also read what preflight checks.
+        facts: what to read besides that which every observation has.
         further: addresses of peers to probe besides those in the inventory.
-        handshakes: with `host_details`, also find out whether the peers accept the member's certificate.
-        sockets: also list all sockets on which the member listens, and try its ports without a certificate.
 
     Returns:
         A `HostObservation`. If the host does not answer, its `error` has the reason.
@@ -68,12 +59,14 @@ def observe_host(  # noqa: PLR0913 - one keyword for each part
     peers = [peer.address for peer in cluster.members if peer != member] + list(further)
     runtime = member.deploy_mode.runtime
     token = secrets.token_hex(8)
-    survey = Survey(layout(member.settings), runtime, token, member.address, peers, host_details, sockets)
+    if cluster.managed:  # No package manager has installed the files of such a cluster.
+        facts &= ~Fact.PACKAGES
+    survey = Survey(layout(member.settings), runtime, token, member.address, peers, facts)
     read = partial(_read_host, task, survey)
-    if sockets:
+    if Fact.EXPOSURE in facts:
         read = partial(read_host_and_try_ports, task, member, read)
     try:
-        host = read_host_and_try_peers(task, cluster, read) if handshakes and host_details else read()
+        host = read_host_and_try_peers(task, cluster, read) if Fact.HANDSHAKES | Fact.PEERS in facts else read()
     except NornirEtcdError as error:
         logger.warning("%s", escape_controls(str(error)))
         refusal = error if isinstance(error, (AuthenticationFailed, HostKeyUnknown)) else None

@@ -4,6 +4,7 @@ from collections.abc import Callable, Collection, Iterable
 from dataclasses import replace
 from typing import NamedTuple
 
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.rotation import rotation_phase
@@ -32,6 +33,7 @@ class Planner(NamedTuple):
 
     Attributes:
         decides: the function that plans the steps.
+        needs: the facts that this function, the guards, the preflight checks and the steps need.
         continues: the unfinished work that the command finishes. Whatever must be finished later does not matter then.
         independent_of: the unfinished work beside which the command is safe. Any other work refuses it.
         repairs: the unfinished work that does not refuse the command while a member is unhealthy, because that work may
@@ -48,6 +50,7 @@ class Planner(NamedTuple):
     """
 
     decides: Callable[[DesiredState, ClusterState, StoreContent], Plan]
+    needs: Fact = Fact.HOST
     continues: Collection[Work] = ()
     independent_of: Collection[Work] = ()
     repairs: Collection[Work] = ()

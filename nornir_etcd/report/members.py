@@ -16,7 +16,7 @@ from nornir_etcd.pki.certificate import CertificateInfo, days_left, describe, sp
 from nornir_etcd.report.disk_counters import disk_counters
 from nornir_etcd.report.model import CertificateReport, MemberReport
 from nornir_etcd.report.usage.clients import member_usage
-from nornir_etcd.unknown import Maybe, Unknown
+from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 
 
 def member_reports(
@@ -179,6 +179,8 @@ def _image(member: MemberState) -> str:
     expected = member.settings.etcd_image
     if container is None:
         return ""
+    if member.host.images is NOT_READ:
+        return container.image
     if member.paths.foreign and member.deploy_mode.uses_host_binaries:
         # Another tool's binary counts as the expected image, but does not come from it: see `with_binary_as_image`.
         return container.image or container.image_id

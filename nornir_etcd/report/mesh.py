@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from typing import Literal
 
 from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation
 from nornir_etcd.report.model import Link
 from nornir_etcd.unknown import NOT_READ, Unknown
@@ -14,10 +15,11 @@ CONTROLLER = "controller"
 def mesh(cluster: Cluster, observation: ClusterObservation) -> list[Link]:
     """Return the connections to all peer ports: from the controller first, then from each member, in inventory order.
 
-    Members are omitted as sources if no host was read. The result is empty if nothing is known.
+    Members are omitted as sources if no host has probed its peers. The result is empty if nothing is known.
     """
     links = [_from_controller(member, observation.endpoints[member.name]) for member in cluster.members]
-    if any(not isinstance(host.host_details, Unknown) for host in observation.hosts.values()):
+    has_probes = any(not isinstance(host.host_details, Unknown) for host in observation.hosts.values())
+    if has_probes and Fact.PEERS in observation.facts:
         links += [link for member in cluster.members for link in links_from(member, cluster, observation)]
     return links if any(link.state != "unknown" for link in links) else []
 

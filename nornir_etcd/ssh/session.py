@@ -6,6 +6,7 @@ Configure hosts as for nornir_netmiko (`connection_options.netmiko`). `connect` 
 from __future__ import annotations
 
 import threading
+import weakref
 from concurrent.futures import Future
 from typing import Any, cast
 
@@ -30,6 +31,7 @@ __all__ = [
     "NetmikoSession",
     "begin_login",
     "connect",
+    "keep_session",
     "open_session",
     "usable_session",
 ]
@@ -71,6 +73,8 @@ class EtcdSsh(Netmiko):  # type: ignore[misc]  # nornir-netmiko ships no types
     """The Nornir connection plugin `etcd_ssh`. `connection.remote_conn_pre` is the session's paramiko SSHClient."""
 
     connection: NetmikoSession
+    login_options: dict[str, Any] | None = None
+    """The host's options when a run left this session open; None for a session that the caller has opened."""
 
     def open(self, configuration: Config | None = None, **options: Any) -> None:
         """Open the session. Nornir passes the arguments by name.
@@ -174,14 +178,30 @@ def _reuse_or_open_session(host: Host, config: Config) -> NetmikoSession:
     return opened.connection
 
 
+def keep_session(host: Host, plugin: EtcdSsh) -> None:
+    """Give a host a session that a run has opened, in place of the one that it has.
+
+    The session ends at the latest when the host is no longer used, so that a program which loads its inventory again
+    for each run does not collect sessions.
+    """
+    plugin.login_options = merged_options(host).dict()
+    weakref.finalize(plugin, plugin.connection.disconnect)
+    former = host.connections.get(CONNECTION_NAME)
+    for name in [name for name, other in host.connections.items() if other is former]:
+        host.close_connection(name)
+    host.connections[CONNECTION_NAME] = cast("Any", plugin)
+
+
 def usable_session(host: Host) -> ConnectionPlugin | None:
-    """Return the host's SSH connection plugin if its session still answers and sudo has not failed; else None.
+    """Return the host's SSH connection plugin if it still answers and fits the host, and sudo has not failed.
 
     A channel is opened as a test, because an idle session looks alive even if its host was switched off or restarted.
     """
     plugin = host.connections.get(CONNECTION_NAME)
     if plugin is None or not plugin.connection.is_alive() or isinstance(plugin.connection.launcher, RemoteError):
         return None
+    if getattr(plugin, "login_options", None) not in (None, merged_options(host).dict()):
+        return None  # The host may be another machine by now.
     try:
         plugin.connection.transport.open_session(timeout=_ANSWER_SECONDS).close()
     except paramiko.SSHException, OSError, EOFError:

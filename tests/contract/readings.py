@@ -10,6 +10,7 @@ from nornir_etcd import usage
 from nornir_etcd.backups.snapshot import open_snapshot
 from nornir_etcd.backups.stored_values import StoredValues
 from nornir_etcd.cli.endpoints import nornir_for
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.observe.cluster import observe
 from tests.contract.backups import database
 from tests.contract.etcd_cluster import EtcdCluster
@@ -57,7 +58,7 @@ def observed(cluster: EtcdCluster, **data: Any) -> ClusterObservation:
     """Return what a deep look at the cluster finds."""
     nr, found = nornir(cluster, **data)
     try:
-        return observe(nr, found, ssh=False, deep=True)
+        return observe(nr, found, Fact.DEEP, ssh=False)
     finally:
         for host in nr.inventory.hosts.values():
             host.close_connections()

@@ -8,6 +8,7 @@ import pytest
 
 from nornir_etcd.etcd.answers import HashKv
 from nornir_etcd.etcd_client.maintenance_rpc import compact
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.observe.cluster import observe
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.inventory import nornir
@@ -30,9 +31,9 @@ def test_it_can_be_repeated_and_the_hash_is_still_known(release: str, tmp_path: 
         assert plugin.connection.get("key")[0] == b"c"
         nr, cluster = nornir(etcd)
         with nr:
-            assert isinstance(observe(nr, cluster, ssh=False, deep=True).endpoints["m1"].hash, HashKv)
+            assert isinstance(observe(nr, cluster, Fact.DEEP, ssh=False).endpoints["m1"].hash, HashKv)
             plugin.connection.create_alarm(member_id=1)  # NOSPACE
-            answer = observe(nr, cluster, ssh=False, deep=True).endpoints["m1"].hash
+            answer = observe(nr, cluster, Fact.DEEP, ssh=False).endpoints["m1"].hash
         plugin.close()
     assert isinstance(answer, HashKv), answer
     assert (answer.revision, answer.compact_revision) == (revision, revision)

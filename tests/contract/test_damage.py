@@ -18,6 +18,7 @@ from nornir_etcd.etcd.answers import Alarm
 from nornir_etcd.etcd.log import fatal_messages, find_damage, initial_check_hashes
 from nornir_etcd.etcd.versions import FEATURE_GATES, has_feature
 from nornir_etcd.etcd_client.rpc import member_status
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.plan.corruption import corruption_doubts, corruption_evidence
@@ -271,7 +272,7 @@ def seen(cluster: EtcdCluster) -> tuple[Cluster, ClusterObservation]:
     """Return what a deep look at a cluster finds."""
     nr, found = nornir(cluster)
     try:
-        return found, observe(nr, found, ssh=False, deep=True)
+        return found, observe(nr, found, Fact.DEEP, ssh=False)
     finally:
         for host in nr.inventory.hosts.values():
             host.close_connections()

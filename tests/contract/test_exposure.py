@@ -16,7 +16,7 @@ from nornir_etcd.etcd_client import tls
 from nornir_etcd.etcd_client.anonymous import AnonymousClient
 from nornir_etcd.model.exposure import SCHEMES, TLS_FIRST
 from nornir_etcd.observe.exposure import probe_port
-from nornir_etcd.observe.scripts import processes, targets
+from nornir_etcd.observe.scripts import listeners, processes, targets
 from nornir_etcd.report.model import Severity
 from nornir_etcd.util.shell_scripts import load_scripts
 from tests.contract.etcd_cluster import EtcdCluster, Node, etcd_binary
@@ -34,9 +34,12 @@ pytestmark = pytest.mark.contract
 
 def targets_of(node: Node) -> dict[int, ExposureTarget]:
     assert node.process is not None
-    script = f"{load_scripts(*processes.ANY_ETCD, targets.FUNCTIONS)}\nshow_sockets /proc/{node.process.pid}"
+    functions = f"{listeners.shell_functions()}\n{load_scripts(processes.FUNCTIONS, targets.FUNCTIONS)}"
+    pid = node.process.pid
+    script = f'{functions}\nsockets_of {pid} "$(listening_sockets)"\nshow_members {pid}'
     done = subprocess.run(["/bin/sh"], input=script, capture_output=True, text=True, check=True, timeout=60)
-    return {target.number: target for target in targets.parse_targets(done.stdout)}
+    (process,) = processes.parse_processes(done.stdout)
+    return {target.number: target for target in targets.parse_targets(done.stdout, process)}
 
 
 def answers(node: Node) -> dict[int, tuple[str | None, str, str | None]]:

@@ -14,6 +14,7 @@ import pytest
 from nornir_etcd.etcd.answers import HashKv
 from nornir_etcd.etcd_client.compaction import COMPACTED_KEY
 from nornir_etcd.etcd_client.revisions import newest_revision
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe import snapshots
 from nornir_etcd.observe.cluster import observe
@@ -148,7 +149,7 @@ def compared(cluster, before_each=lambda _: None):
         return lambda _: None
 
     try:
-        observation = snapshots.with_snapshot_hashes(nr, model, observe(nr, model, ssh=False, deep=True), begin)
+        observation = snapshots.with_snapshot_hashes(nr, model, observe(nr, model, Fact.DEEP, ssh=False), begin)
     finally:
         nr.close_connections()
     return cluster_state(model, observation), next(readings) - 1

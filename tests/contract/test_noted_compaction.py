@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.etcd_client.maintenance_rpc import compact
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.apiserver import is_compacted_by_clients
 from nornir_etcd.observe.cluster import observe
@@ -31,7 +32,7 @@ def test_the_note_of_an_api_server_counts_only_with_its_compaction(release: str,
     nr, cluster = nornir(etcd)
 
     def state() -> ClusterState:
-        return cluster_state(cluster, observe(nr, cluster, ssh=False, deep=True))
+        return cluster_state(cluster, observe(nr, cluster, Fact.DEEP, ssh=False))
 
     with etcd, nr:
         etcd.wait_healthy()

@@ -16,6 +16,7 @@ from nornir_etcd.etcd.metrics import STARTED_AT
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.etcd_client.rpc import hash_kv, member_status
 from nornir_etcd.exceptions import EtcdRefused
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.observation import EndpointObservation, HostObservation
 from nornir_etcd.observe import cluster as observing
 from nornir_etcd.observe import metrics
@@ -129,7 +130,7 @@ def test_a_disk_is_measured_since_an_earlier_scrape_and_only_waited_for_if_it_lo
     def measured(earlier: Scrape | None, limit: int = 60000, **data: Any) -> tuple[Quantile, Scrape]:
         limits = {"etcd_wal_fsync_warning_ms": limit, "etcd_backend_commit_warning_ms": limit}
         nr, found = nornir(cluster, **limits, **data)
-        seen = observe(nr, found, ssh=False, deep=True, measure=True, earlier=earlier and {"m1": earlier})
+        seen = observe(nr, found, Fact.DEEP | Fact.LATENCY, ssh=False, earlier=earlier and {"m1": earlier})
         nr.inventory.hosts["m1"].close_connections()
         read = seen.endpoints["m1"].metrics
         assert isinstance(read, Metrics)
@@ -168,7 +169,7 @@ def test_a_single_run_takes_its_first_scrape_while_it_reads_the_hosts(
     monkeypatch.setattr("nornir_etcd.observe.cluster._observe_hosts", read_hosts)
     monkeypatch.setattr(metrics, "is_continuation", lambda last, first: compared.append(first.at < last.at))
     nr, found = nornir(three)
-    observe(nr, found, deep=True, measure=True)
+    observe(nr, found, Fact.INSTALLED | Fact.DEEP | Fact.LATENCY)
     for host in nr.inventory.hosts.values():
         host.close_connections()
     assert compared == [True] * 3
@@ -195,7 +196,7 @@ def test_missing_certificate_files_are_reported_and_nothing_is_asked(three: Etcd
     nr, cluster = nornir(three, generate_certs_dir=str(tmp_path / "nothing"))
     for host in nr.inventory.hosts.values():
         host.connection_options.clear()
-    for one in observe(nr, cluster, ssh=False, deep=True).endpoints.values():
+    for one in observe(nr, cluster, Fact.DEEP, ssh=False).endpoints.values():
         assert one.blind is not None
         assert one.hash == one.metrics == one.probes == one.cluster_version == one.auth == one.blind
 
@@ -233,7 +234,7 @@ def measured_with(
     monkeypatch.setattr(observing, "_query_deeper", deeper)
     nr, found = nornir(cluster, etcd_wal_fsync_warning_ms=60000, etcd_backend_commit_warning_ms=60000, etcd_timeout=30)
     try:
-        return observe(nr, found, deep=True, measure=True)
+        return observe(nr, found, Fact.INSTALLED | Fact.DEEP | Fact.LATENCY)
     finally:
         nr.close_connections()
 

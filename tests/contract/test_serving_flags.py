@@ -15,6 +15,7 @@ from nornir_etcd.etcd.http_ports import NoHttp
 from nornir_etcd.etcd_client import rpc, scheme, tls
 from nornir_etcd.etcd_client.anonymous import AnonymousClient
 from nornir_etcd.etcd_client.keys import read_key_leases
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.state import is_healthy
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.unknown import Unknown
@@ -111,7 +112,7 @@ def observed(etcd: EtcdCluster, **variables: object) -> EndpointObservation:
     mode = "none" if etcd.nodes[0].scheme == "http" else "mutual"
     nr, cluster = nornir(etcd, etcd_preset="found", etcd_client_tls=mode, etcd_peer_tls=mode, **variables)
     with nr:
-        return observe(nr, cluster, ssh=False, deep=True).endpoints["m1"]
+        return observe(nr, cluster, Fact.DEEP, ssh=False).endpoints["m1"]
 
 
 def assert_is_read(endpoint: EndpointObservation) -> None:

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from nornir_etcd.lab import Lab
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.paths import layout
 from nornir_etcd.observe.scripts.survey import Survey
@@ -25,7 +26,7 @@ def after(lab: Lab, command: str, **settings: str) -> MemberState:
     """Return the state of node-1 after a command."""
     lab.run("node-1", command)
     member = make_cluster(**settings).members[0]
-    survey = Survey(layout(member.settings), member.deploy_mode.runtime, "token", host_details=True)
+    survey = Survey(layout(member.settings), member.deploy_mode.runtime, "token", facts=Fact.HOST)
     output = lab.run("node-1", f"sh <<'SURVEY' | base64\n{survey.script()}\nSURVEY").stdout
     return MemberState.of(member, survey.parse(member.name, base64.b64decode(output)))
 

@@ -11,6 +11,7 @@ import pytest
 from nornir_etcd import clusters_in
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from nornir_etcd.model.activity.host import HostActivity
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.activity.host.watch import watch_host
 from nornir_etcd.observe.cluster import observe
@@ -34,7 +35,7 @@ def watch(workspace: Workspace, seconds: float, meanwhile: str = ":", stop_after
     """Watch the host while a command runs on it."""
     with workspace.nornir() as nr, ThreadPoolExecutor() as pool:
         (cluster,), _ = clusters_in(nr.inventory)
-        state = cluster_state(cluster, observe(nr, cluster, host_details=True))
+        state = cluster_state(cluster, observe(nr, cluster, Fact.HOST))
         command = pool.submit(workspace.lab.run, NODE, meanwhile)
         stop = time.monotonic() + stop_after
         host = nr.inventory.hosts[NODE]

@@ -14,6 +14,7 @@ from nornir_etcd import clusters_in
 from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from nornir_etcd.model.activity.log import LogDigest
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.activity.log.answer import parse_digest
@@ -48,7 +49,7 @@ def observed(workspace: Workspace) -> Iterator[tuple[Nornir, MemberState]]:
     nr = workspace.nornir()
     (cluster,), _ = clusters_in(nr.inventory)
     try:
-        yield nr, cluster_state(cluster, observe(nr, cluster, host_details=True)).member(NODE)
+        yield nr, cluster_state(cluster, observe(nr, cluster, Fact.HOST)).member(NODE)
     finally:
         nr.close_connections()
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.deployment.runtimes import runtime
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.scripts.survey import Survey
@@ -57,7 +58,7 @@ def host(world: World, parts: Mapping[str, tuple[int, str, str]]) -> HostObserva
     peers = [one.address for one in world.cluster.members if one != member]
     used = runtime(member.settings.container_runtime)
     output = answer(USUAL | dict(parts))
-    survey = Survey(layout(member.settings), used, TOKEN, peers=peers, host_details=True)
+    survey = Survey(layout(member.settings), used, TOKEN, peers=peers, facts=Fact.HOST)
     return survey.parse(member.name, output, (1.0, 2.0))
 
 

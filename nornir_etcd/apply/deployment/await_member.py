@@ -41,6 +41,7 @@ from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import CommandFailed, EtcdUnreachable, ImageError, NornirEtcdError, RemoteError, StepFailed
 from nornir_etcd.images.provide import public_registry_advice, upload_etcd_binaries
 from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.member_state import STABLE_AFTER_SECONDS, MemberState
 from nornir_etcd.model.observation import ClusterObservation, HostObservation
 from nornir_etcd.observe.containers import read_container_log, truncated_lines
@@ -225,7 +226,7 @@ def await_learner(
     for _ in range(MAX_CRASHES):
         _await_answers(task, cluster, observation, restarted=restarted, learner=True)
         # A learner that keeps crashing also answers for a moment each time. As a voter it could cost the quorum.
-        if not MemberState.of(member, observe_host(task, cluster).result).has_just_crashed:
+        if not MemberState.of(member, observe_host(task, cluster, Fact.NONE).result).has_just_crashed:
             return Result(task.host)
         time.sleep(STABLE_AFTER_SECONDS)
     raise _crash_loop_error(
@@ -249,7 +250,7 @@ def _await_answers(
     next_check = time.monotonic() + CONTAINER_POLL_SECONDS
     while error := _probe_member(client, min(3.0, max(0.1, deadline.end - time.monotonic())), learner=learner):
         if (now := time.monotonic()) >= min(next_check, deadline.end):
-            host: HostObservation = observe_host(task, cluster).result
+            host: HostObservation = observe_host(task, cluster, Fact.NONE).result
             if (container := host.container) is not None:
                 earlier_attempts = container.attempt if earlier_attempts is None else earlier_attempts
                 if not container.running and container.attempt - earlier_attempts >= MAX_CRASHES:
@@ -275,7 +276,7 @@ def _await_answers(
 
 def _require_pod(task: Task, cluster: Cluster) -> None:
     """Raise StepFailed if a member does not answer because the kubelet does not start its Pod."""
-    member = MemberState.of(cluster.member(task.host.name), observe_host(task, cluster, host_details=True).result)
+    member = MemberState.of(cluster.member(task.host.name), observe_host(task, cluster, Fact.GATE).result)
     if fault := unstarted_pod(member):
         raise StepFailed(fault.reason, host=member.name, remedy=fault.remedy)
 
@@ -373,7 +374,7 @@ def container_log(task: Task, cluster: Cluster) -> Result:
     Raises:
         RemoteError: the host could not be read or changed.
     """
-    host: HostObservation = observe_host(task, cluster, host_details=True).result
+    host: HostObservation = observe_host(task, cluster, Fact.GATE).result
     member = MemberState.of(cluster.member(task.host.name), host)
     log = read_container_log(task.host, task.nornir.config, member, host, LOG_LINES)
     lines = truncated_lines(log) if log else []

@@ -8,6 +8,7 @@ from nornir_etcd.checks import cis
 from nornir_etcd.checks.certificates.transport import RULES
 from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberState
 from nornir_etcd.etcd.versions import AUTH_BYPASS_FIXED, has_feature, version_or_none
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:
@@ -40,7 +41,9 @@ def _was_port_tried(facts: ClusterFacts, member: str, port: Port) -> bool:
     return has_answer or exposure.is_complete is not False
 
 
-@check.member("tls.open.client", ENDPOINT, "critical", only=_was_client_port_tried, rule=RULES)
+@check.member(
+    "tls.open.client", ENDPOINT, "critical", only=_was_client_port_tried, rule=RULES, needs=Fact.EXPOSURE | Fact.AUTH
+)
 def _check_clients(check: Check, member: MemberState) -> Finding:
     """Does the member refuse clients that have neither a certificate nor a password?
 
@@ -64,7 +67,7 @@ def _check_clients(check: Check, member: MemberState) -> Finding:
     return _evaluate_port(check, member, "client")
 
 
-@check.member("tls.open.peer", ENDPOINT, "critical", only=_was_peer_port_tried, rule=RULES)
+@check.member("tls.open.peer", ENDPOINT, "critical", only=_was_peer_port_tried, rule=RULES, needs=Fact.EXPOSURE)
 def _check_peers(check: Check, member: MemberState) -> Finding:
     """Does the member refuse peers that have no certificate?
 

@@ -7,6 +7,7 @@ from nornir_etcd.checks.certificates import authorities, pem
 from nornir_etcd.checks.certificates.transport import RULES
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, Finding, MemberState, declared
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.pki.certificate import load_all
 from nornir_etcd.pki.expired_ca import cas_in
 from nornir_etcd.pki.flaws import Flaw, FlawKind, Needs
@@ -60,7 +61,7 @@ def _has_started_with_files(facts: ClusterFacts, name: str) -> bool:
     return declared(facts, name) and pem.serves_certificates(facts, name) and not member.lacks_definition
 
 
-@check.member("cert.files", HOST, "critical", only=_has_started_with_files)
+@check.member("cert.files", HOST, "critical", only=_has_started_with_files, needs=Fact.KEYS)
 def _check_files(check: Check, member: MemberState) -> Finding:
     """Can etcd load its certificates, their keys and its CAs from the host?
 

@@ -7,6 +7,7 @@ from nornir_etcd.checks import cis
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import ENDPOINT, NOTHING, Check, Checks, ClusterState, Finding, MemberState
 from nornir_etcd.etcd.transport import Port, is_local, is_plain, listen_urls, port_tls_mode
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.unknown import Unknown
 
 RULES = "https://etcd.io/docs/v3.5/op-guide/security/"
@@ -27,7 +28,7 @@ def _lacks_tls(facts: ClusterFacts, _cluster: str) -> bool:
     return bool(_tls_gaps(facts.state))
 
 
-@check.cluster("tls.missing", NOTHING, "warning", only=_lacks_tls, rule=RULES)
+@check.cluster("tls.missing", NOTHING, "warning", only=_lacks_tls, rule=RULES, needs=Fact.AUTH)
 def _check_missing(check: Check) -> Finding:
     """Do all ports use TLS, and require a certificate from clients and peers?
 

@@ -8,6 +8,7 @@ from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberSta
 from nornir_etcd.etcd.answers import IGNORED_SLOWEST_SAMPLES, Quantile
 from nornir_etcd.etcd.metrics import BACKEND_COMMIT, WAL_FSYNC, slow_majority
 from nornir_etcd.etcd.versions import version_or_none
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.plan import space
 from nornir_etcd.report.figures import duration, plural, size
@@ -42,7 +43,15 @@ def _with_quota(facts: ClusterFacts, member: str) -> bool:
     return has_metrics(facts, member) or not isinstance(quota, Unknown)
 
 
-@check.member("member.db.size", ENDPOINT, "critical", settings=QUOTA_SETTINGS, rule=QUOTA_RULE, only=_with_quota)
+@check.member(
+    "member.db.size",
+    ENDPOINT,
+    "critical",
+    settings=QUOTA_SETTINGS,
+    rule=QUOTA_RULE,
+    only=_with_quota,
+    needs=Fact.METRICS | Fact.SPACE,
+)
 def _check_size(check: Check, member: MemberState) -> Finding:
     """Is the database well below its quota?
 
@@ -71,7 +80,14 @@ def _check_size(check: Check, member: MemberState) -> Finding:
     return check.at_most(f"{limit} %", message, remedy, exceeded=percent > limit)
 
 
-@check.member("member.db.fragmentation", ENDPOINT, "warning", settings=FREE_SPACE_SETTINGS, rule=DEFRAG_RULE)
+@check.member(
+    "member.db.fragmentation",
+    ENDPOINT,
+    "warning",
+    settings=FREE_SPACE_SETTINGS,
+    rule=DEFRAG_RULE,
+    needs=Fact.METRICS | Fact.SPACE,
+)
 def _check_fragmentation(check: Check, member: MemberState) -> Finding:
     """Does the database file have little free space that defragmentation would release?
 
@@ -111,7 +127,15 @@ def _check_errors(check: Check, member: MemberState) -> Finding:
     return check.plural("report").ok("reports no errors")
 
 
-@check.member("member.disk.fsync", ENDPOINT, "warning", settings=FSYNC_SETTINGS, rule=DISK, only=has_metrics)
+@check.member(
+    "member.disk.fsync",
+    ENDPOINT,
+    "warning",
+    settings=FSYNC_SETTINGS,
+    rule=DISK,
+    only=has_metrics,
+    needs=Fact.METRICS | Fact.LATENCY,
+)
 def _check_fsync(check: Check, member: MemberState) -> Finding:
     """Does the disk sync the WAL fast enough?
 
@@ -131,7 +155,15 @@ def _check_fsync(check: Check, member: MemberState) -> Finding:
     return warning or _evaluate_latency(check, "a WAL fsync", latency, limit)
 
 
-@check.member("member.disk.commit", ENDPOINT, "warning", settings=COMMIT_SETTINGS, rule=DISK, only=has_metrics)
+@check.member(
+    "member.disk.commit",
+    ENDPOINT,
+    "warning",
+    settings=COMMIT_SETTINGS,
+    rule=DISK,
+    only=has_metrics,
+    needs=Fact.METRICS | Fact.LATENCY,
+)
 def _check_commit(check: Check, member: MemberState) -> Finding:
     """Does the disk commit the database fast enough?
 
@@ -200,7 +232,7 @@ def _describe_samples(p99: Quantile) -> str:
     )
 
 
-@check.cluster("cluster.storage_version", ENDPOINT, "warning", rule=DOWNGRADES)
+@check.cluster("cluster.storage_version", ENDPOINT, "warning", rule=DOWNGRADES, needs=Fact.METRICS)
 def _check_storage_version(check: Check) -> Finding:
     """Does the storage version match the lowest version of the members (3.6 and later)?
 
@@ -237,7 +269,7 @@ def _release_series(text: str) -> tuple[int, int] | None:
     return version.series if version else None
 
 
-@check.cluster("cluster.alarm", ENDPOINT, "critical", rule=QUOTA_RULE)
+@check.cluster("cluster.alarm", ENDPOINT, "critical", rule=QUOTA_RULE, needs=Fact.METRICS)
 def _check_alarms(check: Check) -> Iterator[Finding]:
     """Are there no alarms?
 

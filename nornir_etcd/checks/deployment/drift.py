@@ -11,6 +11,7 @@ from nornir_etcd.checks.kinds import HOST, Check, Checks, ClusterState, Finding,
 from nornir_etcd.checks.members.membership import MEMBERS
 from nornir_etcd.etcd.flags import is_on
 from nornir_etcd.model.definition import image_of, trusted_ca
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.in_place import FLAGS
 from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.paths import CERTIFICATE_MODE, DIRECTORY_MODE
@@ -74,7 +75,7 @@ def has_comparable_definition(facts: ClusterFacts, member: str) -> bool:
     return managed(facts, member) or (declared(facts, member) and facts.state.member(member).definition is not None)
 
 
-@check.member("manifest.drift", HOST, "critical", only=has_comparable_definition)
+@check.member("manifest.drift", HOST, "critical", only=has_comparable_definition, needs=Fact.IMAGES | Fact.BOOT)
 def _check_manifest(check: Check, member: MemberState) -> Finding:
     """Is the manifest on the host the one that deploy would write?
 
@@ -283,7 +284,7 @@ def _is_dangling(state: FileState) -> bool:
     return state.kind == "link" and not state.owner
 
 
-@check.member("manifests.leftover", HOST, "critical", rule=EVERY_FILE)
+@check.member("manifests.leftover", HOST, "critical", rule=EVERY_FILE, needs=Fact.KUBELET)
 def _check_leftover(check: Check, member: MemberState) -> Finding:
     """Is the folder of static Pods free of backups and of a second etcd?
 

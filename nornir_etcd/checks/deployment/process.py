@@ -12,6 +12,7 @@ from nornir_etcd.etcd.http_ports import HTTP_URLS, NoHttp
 from nornir_etcd.etcd.log import START_ERROR, exit_reason, find_damage
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.etcd.versions import live_path, ready_path, version_or_none
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.plan.corruption import corruption_evidence
 from nornir_etcd.plan.deployment.images import image_difference, image_digests, image_remedy, short_digest
@@ -48,7 +49,7 @@ def _runtime_remedy(member: MemberState) -> str:
     return f"check that {member.deploy_mode.runtime.client} works on the host"
 
 
-@check.member("container.down", HOST, "critical")
+@check.member("container.down", HOST, "critical", needs=Fact.LOGS)
 def _check_running(check: Check, member: MemberState) -> Finding:
     """Does etcd's container or service run?
 
@@ -149,7 +150,7 @@ def _check_second_definition(check: Check, member: MemberState) -> Finding:
     return check.critical(f"{fault}: after a reboot, either one may start first", remedy)
 
 
-@check.member("container.image", HOST, "warning", only=is_startable, settings=("etcd_image",))
+@check.member("container.image", HOST, "warning", only=is_startable, settings=("etcd_image",), needs=Fact.IMAGES)
 def _check_image(check: Check, member: MemberState) -> Finding:
     """Does etcd run the image that the inventory expects?
 
@@ -174,7 +175,14 @@ def _check_image(check: Check, member: MemberState) -> Finding:
     return check.warning(fault, remedy_for(member, check.state), expected=expected, found=image)
 
 
-@check.member("container.restarts", HOST, "warning", only=is_startable, settings=("etcd_restarts_warning",))
+@check.member(
+    "container.restarts",
+    HOST,
+    "warning",
+    only=is_startable,
+    settings=("etcd_restarts_warning",),
+    needs=Fact.BOOT | Fact.LOGS,
+)
 def _check_restarts(check: Check, member: MemberState) -> Finding:
     """Has etcd restarted only a few times?
 
@@ -216,7 +224,7 @@ def _describe_start_time(container: Container, clock: float) -> str:
     return f"{time}, {plural(minutes, 'minute')} ago"
 
 
-@check.member("member.probes", ENDPOINT, "critical", settings=("etcd_timeout",), rule=HEALTH_CHECK)
+@check.member("member.probes", ENDPOINT, "critical", settings=("etcd_timeout",), rule=HEALTH_CHECK, needs=Fact.METRICS)
 def _check_probes(check: Check, member: MemberState) -> Finding:
     """Does the member answer all health probes of its release?
 
@@ -270,7 +278,7 @@ def _has_images(facts: ClusterFacts, _cluster: str) -> bool:
     return any(member.deploy_mode.can_start for member in facts.state.members)
 
 
-@check.cluster("image.digest", HOST, "warning", only=_has_images, settings=("etcd_image",))
+@check.cluster("image.digest", HOST, "warning", only=_has_images, settings=("etcd_image",), needs=Fact.IMAGES)
 def _check_digest(check: Check) -> Finding:
     """Is the expected tag the same image on every host, and do members with the same version run the same image?
 

@@ -2,6 +2,7 @@
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.start import LastStart
 from nornir_etcd.plan.start.rules import force_new_cluster_fault
 from nornir_etcd.plan.start.verdict import start_fault
@@ -22,7 +23,14 @@ def _runs_as_expected(facts: ClusterFacts, name: str) -> bool:
     return is_known and not (member.is_surely_down or member.is_moving or _forces_new_cluster(facts, name))
 
 
-@check.member("flags.force_new_cluster", HOST, "critical", rule="etcd#8169, etcd#14009", only=_forces_new_cluster)
+@check.member(
+    "flags.force_new_cluster",
+    HOST,
+    "critical",
+    rule="etcd#8169, etcd#14009",
+    only=_forces_new_cluster,
+    needs=Fact.START,
+)
 def _check_force_new_cluster(check: Check, member: MemberState) -> Finding:
     """Would the member start without `--force-new-cluster`?
 
@@ -34,7 +42,7 @@ def _check_force_new_cluster(check: Check, member: MemberState) -> Finding:
     return check.critical(f"must not restart: {fault.reason}", fault.remedy) if fault else check.ok("it is not set")
 
 
-@check.member("member.next_start", HOST, "critical", only=_runs_as_expected)
+@check.member("member.next_start", HOST, "critical", only=_runs_as_expected, needs=Fact.GATE)
 def _check_next_start(check: Check, member: MemberState) -> Finding:
     """Would the member start again if it stopped now?
 

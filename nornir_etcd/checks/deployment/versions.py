@@ -4,6 +4,7 @@ from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, Finding, Mem
 from nornir_etcd.deployment.files.service import release_of
 from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.versions import Version, parse_version, version_or_none
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.plan.deployment.releases import has_older_binary, release_before_replacement, remedy_for, tag_of
 from nornir_etcd.unknown import Unknown
@@ -15,7 +16,7 @@ ONE_MINOR = "https://etcd.io/docs/v3.5/upgrades/upgrade_3_5/: one minor at a tim
 check = Checks()
 
 
-@check.member("member.version", ENDPOINT, "warning", only=declared, settings=("etcd_version",))
+@check.member("member.version", ENDPOINT, "warning", only=declared, settings=("etcd_version",), needs=Fact.IMAGES)
 def _check_expected_version(check: Check, member: MemberState) -> Finding:
     """Does the member run the version that the inventory expects?
 
@@ -102,7 +103,7 @@ def _check_known_bugs(check: Check, member: MemberState) -> Finding:
     return report(fault, f"upgrade to {bad.fixed_in} or later", source=bad.source)
 
 
-@check.member("version.program", HOST, "critical", rule=DOWNGRADE, only=has_host_binaries)
+@check.member("version.program", HOST, "critical", rule=DOWNGRADE, only=has_host_binaries, needs=Fact.IMAGES)
 def _check_binary(check: Check, member: MemberState) -> Finding:
     """Does the service start again with the release that it runs?
 
@@ -132,7 +133,7 @@ def _check_binary(check: Check, member: MemberState) -> Finding:
     return check.warning(f"{change}: it will run that release from its next start", remedy)
 
 
-@check.cluster("version.skew", ENDPOINT, "critical", rule=ONE_MINOR)
+@check.cluster("version.skew", ENDPOINT, "critical", rule=ONE_MINOR, needs=Fact.IMAGES)
 def _check_skew(check: Check) -> Finding:
     """Do all members run the same version?
 

@@ -2,6 +2,7 @@
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.plan.boot import boot_fault, has_systemd
 from nornir_etcd.unknown import Unknown
@@ -15,7 +16,7 @@ def _can_check_boot(facts: ClusterFacts, name: str) -> bool:
     return member.has_definition and (has_systemd(member) or isinstance(boot_fault(member), Fault))
 
 
-@check.member("host.boot", HOST, "warning", only=_can_check_boot)
+@check.member("host.boot", HOST, "warning", only=_can_check_boot, needs=Fact.BOOT | Fact.IMAGES | Fact.KUBELET)
 def _check_boot(check: Check, member: MemberState) -> Finding:
     """Does the member start when its host boots?
 

@@ -7,6 +7,7 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.hosts import fitness, kubelet, network
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState, by_kubelet
 from nornir_etcd.etcd.wal import WAL_SEGMENT_BYTES
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.plan.space import expected_quota
 from nornir_etcd.report.figures import size
 
@@ -39,7 +40,7 @@ def _check_sudo(check: Check, member: MemberState) -> Finding:
     return check.measuring("time of sudo").advice(f"sudo takes {seconds}, and so every run is slow", remedy)
 
 
-@check.member("host.space", HOST, "critical", settings=fitness.SPACE_SETTINGS)
+@check.member("host.space", HOST, "critical", settings=fitness.SPACE_SETTINGS, needs=Fact.SPACE | Fact.METRICS)
 def _check_space(check: Check, member: MemberState) -> Finding:
     """Is there enough space for the WAL, for etcd's files, and for the database to grow?
 
@@ -73,7 +74,9 @@ def _check_space(check: Check, member: MemberState) -> Finding:
     return fitness.evaluate_growth(check, member, quota)
 
 
-@check.member("host.leftovers", HOST, "warning", rule="kubeadm keeps a copy of the database (kubernetes#125357)")
+@check.member(
+    "host.leftovers", HOST, "warning", rule="kubeadm keeps a copy of the database (kubernetes#125357)", needs=Fact.SPACE
+)
 def _check_leftovers(check: Check, member: MemberState) -> Finding:
     """Is the host free of large copies of the database that kubeadm has left?
 
@@ -98,5 +101,7 @@ def _check_leftovers(check: Check, member: MemberState) -> Finding:
     return check.warning(message, remedy, **{path: size(count) for path, count in sizes.items()})
 
 
-check.member("host.kubelet", HOST, "critical", only=by_kubelet, settings=("kube_base_dir",))(kubelet.check_kubelet)
+check.member("host.kubelet", HOST, "critical", only=by_kubelet, settings=("kube_base_dir",), needs=Fact.KUBELET)(
+    kubelet.check_kubelet
+)
 check.member("host.ports", HOST, "critical")(network.check_ports)

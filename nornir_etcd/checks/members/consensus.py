@@ -6,6 +6,7 @@ from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberSta
 from nornir_etcd.etcd.answers import Median
 from nornir_etcd.etcd.numbers import number_in
 from nornir_etcd.model.cluster import quorum
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.model.state import is_blind, list_disagreement
@@ -128,6 +129,7 @@ def _check_lag(check: Check, member: MemberState) -> Finding:
     settings=("etcd_leader_changes_warning",),
     rule=ELECTIONS,
     only=has_metrics,
+    needs=Fact.METRICS,
 )
 def _check_elections(check: Check, member: MemberState) -> Finding:
     """Has the leader rarely changed since the member started?
@@ -152,7 +154,9 @@ def _check_elections(check: Check, member: MemberState) -> Finding:
     return check.at_most(f"{limit} a day", message, remedy, exceeded=changes / days > limit)
 
 
-@check.member("member.round_trip", ENDPOINT, "critical", settings=TIMEOUTS, rule=TUNING, only=has_metrics)
+@check.member(
+    "member.round_trip", ENDPOINT, "critical", settings=TIMEOUTS, rule=TUNING, only=has_metrics, needs=Fact.METRICS
+)
 def _check_round_trip(check: Check, member: MemberState) -> Iterator[Finding]:
     """Are the round trips to all other members short enough for the heartbeat and the election timeout?
 

@@ -3,6 +3,7 @@
 from nornir_etcd.checks.data.maintenance import CORRUPTION
 from nornir_etcd.checks.kinds import BOTH, ENDPOINT, Check, Checks, Finding, MemberState
 from nornir_etcd.etcd.answers import HashKv
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
 from nornir_etcd.model.state import answers_as_listed
 from nornir_etcd.plan.deployment.origin import log_elsewhere
@@ -32,7 +33,7 @@ NO_MAJORITY_REMEDY = (
 check = Checks()
 
 
-@check.member("member.data", BOTH, "critical", settings=("etcd_data_dir",))
+@check.member("member.data", BOTH, "critical", settings=("etcd_data_dir",), needs=Fact.LOGS)
 def _check_data(check: Check, member: MemberState) -> Finding:
     """Does the member have its own data?
 
@@ -63,7 +64,7 @@ def _check_data(check: Check, member: MemberState) -> Finding:
     return check.ok("the data directory is this member's")
 
 
-@check.cluster("cluster.hash", ENDPOINT, "critical", rule=CORRUPTION)
+@check.cluster("cluster.hash", ENDPOINT, "critical", rule=CORRUPTION, needs=Fact.METRICS | Fact.HASHES)
 def _check_hash(check: Check) -> Finding:
     """Do all members have the same keys and values at the same revision?
 

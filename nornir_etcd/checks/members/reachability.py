@@ -9,6 +9,7 @@ from nornir_etcd.checks.certificates.pem import certificate_on_disk
 from nornir_etcd.checks.certificates.served import RENEW
 from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, ClusterState, Finding, MemberState, declared
 from nornir_etcd.etcd.urls import PEER_PORT
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.plan.ports import reaches
 from nornir_etcd.report.mesh import links_from
 from nornir_etcd.unknown import Unknown
@@ -22,7 +23,7 @@ START = "start the host, or repair its network; if it has a new address, put tha
 check = Checks()
 
 
-@check.member("host.unreachable", HOST, "critical")
+@check.member("host.unreachable", HOST, "critical", needs=Fact.PEERS | Fact.HANDSHAKES)
 def _check_host(check: Check, member: MemberState) -> Finding:
     """Does the host answer over SSH?
 
@@ -111,7 +112,7 @@ def _evaluate_port(check: Check, member: MemberState, name: Port) -> Finding:
     return check.critical(f"{member.address} port {port} refuses connections: nothing listens there", remedy)
 
 
-@check.member("peer.mesh", HOST, "critical", rule=MESH)
+@check.member("peer.mesh", HOST, "critical", rule=MESH, needs=Fact.PEERS | Fact.HANDSHAKES)
 def _check_mesh(check: Check, member: MemberState) -> Iterator[Finding]:
     """Does this host reach every other member, and do they accept its certificate?
 

@@ -4,6 +4,7 @@ import re
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import BOTH, Check, Checks, ClusterState, Finding, MemberState
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.stuck import RESERVED_FILES, ProcessView, Thread
 from nornir_etcd.report.figures import plural
@@ -25,7 +26,7 @@ def _was_inspected(facts: ClusterFacts, member: str) -> bool:
     return member in facts.state.observation.processes
 
 
-@check.member("member.stuck", BOTH, "critical", only=_was_inspected)
+@check.member("member.stuck", BOTH, "critical", only=_was_inspected, needs=Fact.START)
 def _check_process(check: Check, member: MemberState) -> Finding:
     """Is the process of a member that does not answer free to work?
 

@@ -16,8 +16,17 @@ find_startable() {
     case $state in inactive | failed) ;; *) still="$unit is $state" ;; esac
 }
 
-# show_run: prints the properties of the service's current invocation, and the SHA-256 of its binary. If the binary was
-# replaced on disk, it also prints the release that still runs. It needs identity.sh and rights.sh.
+# digest_of BINARY: prints the SHA-256 of a binary. That takes ten times as long as a comparison, so a copy of
+# `hashed_binary` gets `hashed_digest`, if the caller has set both.
+digest_of() {
+    sum=${hashed_digest-}
+    { [ -n "$sum" ] && cmp -s "$1" "${hashed_binary-}" 2>/dev/null; } || sum=$(sha256sum "$1") || return
+    echo "${sum%% *}"
+}
+
+# show_run: prints the properties of the service's current invocation, and the SHA-256 of its binary if the images were
+# asked for. If the binary was replaced on disk, it also prints the release that still runs. It needs identity.sh,
+# rights.sh and survey.sh.
 show_run() {
     shown=InvocationID,ActiveState,SubState,NRestarts,ExecMainStartTimestamp,MainPID
     run=$(TZ=UTC systemctl show --property="$shown" "$unit") || return
@@ -26,17 +35,17 @@ show_run() {
     # The main process may be a shell that has started etcd and waits for it.
     case $(readlink "/proc/$pid/exe") in */etcd* | '') ;; *) pid=$(unit_etcd "$unit" || echo "$pid") ;; esac
     exe=/proc/$pid/exe
-    program=$(sha256sum "$exe" 2>/dev/null)
+    program=$(! needs images || digest_of "$exe" 2>/dev/null)
     release=
     case $(readlink "$exe") in */etcd' (deleted)') release=$(release_of "$pid" | sed -n 's/^etcd Version: //p') ;; esac
-    printf '%s\nProgram=%s\nRelease=%s\n' "$run" "${program%% *}" "$release"
+    printf '%s\nProgram=%s\nRelease=%s\n' "$run" "$program" "$release"
 }
 
 # show_releases FOLDER: prints the image's name and the SHA-256 of etcd for each release in it.
 show_releases() {
     for folder in "$1"/*/; do
         [ -f "$folder/image" ] || continue
-        sum=$(sha256sum "$folder/etcd") || return
-        printf '%s %s\n' "$(cat "$folder/image")" "${sum%% *}"
+        digest=$(digest_of "$folder/etcd") || return
+        printf '%s %s\n' "$(cat "$folder/image")" "$digest"
     done
 }

@@ -32,7 +32,7 @@ def shell_functions() -> str:
 
 def ports_script() -> str:
     """Return a script that only lists the sockets on etcd's ports, with their processes."""
-    return f"{shell_functions()}\nports"
+    return f'{shell_functions()}\nports "$(listening_sockets)"'
 
 
 def parse_listeners(text: str) -> tuple[Listener, ...]:

@@ -2,10 +2,15 @@
 # Finds the processes that listen on etcd's ports: `ports` prints sockets and owners. It needs identity.sh.
 : "${hex_ports?}"
 
+# listening_sockets: prints all TCP sockets that listen. The kernel takes 20 ms for this, even if there are few.
+listening_sockets() { grep -hE '^ *[0-9]+: [0-9A-F:]+ [0-9A-F]+:0000 0A ' /proc/net/tcp /proc/net/tcp6 2>/dev/null; }
+on_etcd_ports() { grep -E "^ *[0-9]+: [0-9A-F]+:($hex_ports) "; }
+# holders: prints the IDs of the processes in the output of `ports`.
+holders() { sed -n 's/^owner \([0-9]*\)|.*/\1/p'; }
+# ports SOCKETS: prints those lines of `listening_sockets` that have etcd's ports, and their owners.
 ports() {
     [ -r /proc/net/tcp ] || return 2
-    pattern="^ *[0-9]+: [0-9A-F]+:($hex_ports) [0-9A-F]+:0000 0A "
-    listening=$(grep -hE "$pattern" /proc/net/tcp /proc/net/tcp6 2>/dev/null)
+    listening=$(printf '%s\n' "$1" | on_etcd_ports)
     [ -n "$listening" ] || return 0
     printf '%s\n' "$listening"
     inodes=
@@ -30,7 +35,7 @@ END
     done
     for inode in $inodes; do
         # If a socket has no owner, its process may have exited, as in a crash loop. Then list the sockets again.
-        case $found in *"socket $inode "*) ;; *) echo later; grep -hE "$pattern" /proc/net/tcp /proc/net/tcp6 2>/dev/null; break ;; esac
+        case $found in *"socket $inode "*) ;; *) echo later; listening_sockets | on_etcd_ports; break ;; esac
     done
     return 0
 }

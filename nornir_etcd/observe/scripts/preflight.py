@@ -7,11 +7,15 @@ from typing import Literal
 
 from nornir_etcd.deployment.runtimes import Runtime
 from nornir_etcd.etcd.urls import PEER_PORT
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.observation import ClockOffset, HostDetails, Kubelet, Manifests, SpareFile, Volume
 from nornir_etcd.model.paths import Layout
 from nornir_etcd.observe.scripts.answer import HostOutput
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 from nornir_etcd.util.shell_scripts import load_scripts
+
+DETAILS = Fact.TOOLS | Fact.SPACE | Fact.KUBELET | Fact.PEERS
+"""The facts whose shell functions are in preflight.sh."""
 
 TOOLS = (
     "awk",
@@ -59,7 +63,7 @@ SOCKETS = {
 
 
 def host_details_script(paths: Layout, runtime: Runtime) -> str:
-    """Return the shell function `preflight`, which reads a host and its details.
+    """Return the shell functions that read the details of a host.
 
     Args:
         paths: paths of etcd's files.

@@ -1,11 +1,10 @@
 # shellcheck shell=sh
-# Reads the host details that preflight checks: `preflight` prints them after the output of `survey`. The runtime's
-# script provides `ask_name`; identity.sh provides `daemon_pids`; boot.py provides `read_boot`.
+# The functions with which `survey` reads the details of a host. The runtime's script provides `ask_name`, and
+# identity.sh provides `daemon_pids`.
 : "${tools?}" "${sockets?}" "${folders?}" "${ancestors?}" "${manifests?}" "${manifest?}" "${runs_etcd?}" "${peers?}"
 : "${peer_port?}" "${probe_seconds?}" "${leftovers?}" "${members=}" "${guard?}" "${user?}" "${entered?}"
+: "${newline?}"
 
-newline='
-'
 tools() {
     for tool in $tools; do command -v "$tool" >/dev/null || printf '%s\n' "$tool"; done
     case $(mv --help 2>&1) in *-T*) ;; *) echo 'mv -T' ;; esac
@@ -152,29 +151,4 @@ spare_files() {
     # A container may have the folder under another path, so only the names are compared.
     list_links /proc/[0-9]*/fd 2>/dev/null | sed -nE 's/.* -> .*\/(snap|wal)\/([^\/]+)$/open|\2/p'
     stat -c 'file|%b|%B|%Y|%n' "$@" 2>/dev/null || :
-}
-
-# The peers are probed while the rest is read. A pipe stores the probes' output until it is printed.
-preflight() {
-    peers </dev/null | {
-        exec 4<&0 </dev/null
-        survey
-        # shellcheck disable=SC2086,SC2154 # `survey` sets it to IDs, one argument each
-        part start read_start $members
-        part tools tools
-        part sockets sockets
-        part volumes volumes
-        part mounts mounts
-        [ -n "$members" ] || part closed closed
-        part leftovers leftovers
-        part spare_files spare_files
-        part manifests manifests
-        part kubelets kubelets
-        part runtime runtime
-        read_boot
-        part peers told <&4
-        # Read the clock first and last: the less time passes outside, the more precise is the difference from the
-        # controller's clock.
-        part ended date +%s.%N
-    }
 }

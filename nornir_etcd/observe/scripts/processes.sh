@@ -27,12 +27,10 @@ show_process() {
     readlink "/proc/$1/exe" | sed 's,.*/,,; s/^/program /'
     shares "$1" net || echo 'network own'
     readlink "/proc/$1/cwd" | sed 's/^/directory /'
-    tr '\000' '\n' <"/proc/$1/cmdline" | awk '{ print "word " $0 }'
-    variables_of "$1" | awk '{ print "variable " $0 }'
-    "$2" "$1" | awk '{ print "config " $0 }'
+    given=$(tr '\000' '\n' <"/proc/$1/cmdline" | awk '{ print "word " $0 }'; variables_of "$1" | awk '{ print "variable " $0 }')
+    printf '%s\n' "$given"
+    case $given in *-config-file* | *ETCD_CONFIG_FILE*) "$2" "$1" | awk '{ print "config " $0 }' ;; esac
 }
-# show_flags FOLDER: prints the settings of a member, by its folder in /proc.
-show_flags() { show_process "${1#/proc/}" member_config; }
 # show_members PID...: prints the settings and the mounts of members.
 show_members() {
     for each; do

@@ -104,6 +104,7 @@ config_file() {
     name=$1
     files=$2
     shift 2
+    { cat "$@"; each_file "$files" cat; } | grep -q -e -config-file -e ETCD_CONFIG_FILE || return 0
     given=$({ settings Environment "$@"; each_file "$files" awk 1; settings ExecStart "$@" | tail -n 1; } |
         tr '\r' '\n' | sed '/^[[:space:]]*[#;]/d' | tr "\\\\\"'\t" '    ')
     path=$(printf '%s\n' "$given" | word_after '-config-file[= ]|ETCD_CONFIG_FILE=')

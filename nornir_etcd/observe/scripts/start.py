@@ -24,8 +24,7 @@ _ABSENT = r" '(/[^']*)': (?:No such file or directory|Not a directory)$"
 
 def start_script(paths: Layout) -> str:
     """Return the function `read_start` for the script that reads a host."""
-    is_service = "yes" if paths.deploy_mode.unit else ""
-    return load_scripts(REQUIRED_UNITS, "observe/scripts/start.sh", is_service=is_service, manifest=paths.pod)
+    return load_scripts(REQUIRED_UNITS, "observe/scripts/start.sh", manifest=paths.pod)
 
 
 def parse_start(text: str) -> LastStart:

@@ -92,11 +92,12 @@ show_access() (
 # ends a defragmentation, it has none. It may open FILE between the first two tests, so there is a third.
 has_other_database() { ! writes_to "$@" && grep -qE "^[0-9]+: FLOCK .* WRITE +$1 " /proc/locks && ! writes_to "$@"; }
 
-# read_start PID...: prints nothing unless exactly one process is known to be the member.
+# read_start SETTINGS PID...: prints nothing unless exactly one process is known to be the member. SETTINGS is what
+# `show_members` has printed for it.
 # shellcheck disable=SC2046,SC2086 # lists of paths, one in each line
 read_start() (
-    [ $# = 1 ] || exit 0
-    pid=$1
+    [ $# = 2 ] || exit 0
+    pid=$2
     ticks=$(start_of "$pid")
     now=$(date +%s.%N)
     read -r uptime _ </proc/uptime
@@ -104,7 +105,7 @@ read_start() (
     read -r nonlocal </proc/sys/net/ipv4/ip_nonlocal_bind && echo "nonlocal $nonlocal"
     has_host_files "$pid" || echo 'contained yes'
     ! has_other_database "$pid" "$guard/snap/db" || echo "unlocked $guard/snap/db"
-    process=$(show_process "$pid" member_config
+    process=$(printf '%s\n' "$1" | grep -vE '^(own|host) '
         list_links "/proc/$pid/exe" "/proc/$pid/fd/" | sed -nE 's/.*\/exe -> /runs /p; s/.* -> (.*\.wal( \(deleted\))?)$/wal \1/p')
     rows=
     if [ -n "$is_service" ] || [ -f "$unit" ]; then

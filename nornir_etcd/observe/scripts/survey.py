@@ -16,6 +16,7 @@ from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.deployment.runtimes.systemd import NO_APISERVER
 from nornir_etcd.etcd.wal import HEAD_BYTES, member_and_cluster_id
 from nornir_etcd.model import apiserver
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.kubespray import host_of
 from nornir_etcd.model.observation import ApiServerState, DataDirectory, FileState, HostObservation, Listener, Process
 from nornir_etcd.model.paths import PURGED_INFIX, REMOVED_INFIX, REPLACED_INFIX, RESTORED_INFIX, Layout
@@ -23,7 +24,7 @@ from nornir_etcd.model.selinux import parse_denials
 from nornir_etcd.observe.scripts import listeners, processes, targets
 from nornir_etcd.observe.scripts.answer import CommandOutput, HostOutput, split, unpack_output, with_packed_output
 from nornir_etcd.observe.scripts.boot import boot_script, parse_boot
-from nornir_etcd.observe.scripts.preflight import clock_bounds, host_details_script, parse_host_details
+from nornir_etcd.observe.scripts.preflight import DETAILS, clock_bounds, host_details_script, parse_host_details
 from nornir_etcd.observe.scripts.start import parse_start, start_script
 from nornir_etcd.settings.addresses import parse_ip
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
@@ -66,8 +67,7 @@ class Survey(NamedTuple):
         token: random letters and digits that do not occur in the output.
         address: the member's own address. If it is an IP address, checks whether the host has it.
         peers: addresses of the other members.
-        host_details: also read what preflight checks.
-        sockets: also list all sockets of the processes on etcd's ports.
+        facts: what to read besides that which every observation has.
     """
 
     paths: Layout
@@ -75,37 +75,34 @@ class Survey(NamedTuple):
     token: str
     address: str = ""
     peers: Sequence[str] = ()
-    host_details: bool = False
-    sockets: bool = False
+    facts: Fact = Fact.INSTALLED
 
     def script(self) -> str:
         """Return the script (POSIX sh) that reads a host."""
         paths = self.paths
         runtime = self.runtime
         functions = load_scripts(
-            "observe/scripts/packages.sh",
             "observe/scripts/selinux.sh",
             "observe/scripts/service.sh",
             processes.FUNCTIONS,
-            targets.FUNCTIONS,
             "observe/scripts/survey.sh",
-            all_sockets="yes" if self.sockets else "",
+            facts=" ".join(str(fact.name).lower() for fact in self.facts),
             token=self.token,
             observed=" ".join(paths.observed),
             texts=" ".join(paths.texts),
-            keys=" ".join(_judged_keys(paths)) if self.host_details else "",
+            keys=" ".join(_judged_keys(paths)),
             follows_links="yes" if paths.foreign else "",
             limit=MAX_FILE_BYTES + 1,
             wrappers=" ".join(WRAPPERS),
             unit=paths.unit,
+            is_service="yes" if paths.deploy_mode.unit else "",
             user=paths.user,
             data=paths.data,
             guard=paths.guard,
             removed=REMOVED_INFIX,
             replaced=REPLACED_INFIX,
             wal_head=HEAD_BYTES,
-            # Our own manifests list all flags, and the kubelet applies them, so the process need not be read.
-            processes="yes" if paths.foreign or not paths.deploy_mode.is_run_by_kubelet else "",
+            processes="yes" if _reads_process(paths) else "",
             is_unlisted="yes" if paths.deploy_mode.is_in_container else "",
             fifths=5 * min(len(self.peers) + 1, 10),
             peers=" ".join(self.peers),
@@ -114,12 +111,21 @@ class Survey(NamedTuple):
         list_containers = f"list_containers() {{\n{runtime.list_containers()}\n}}"
         list_images = f"list_images() {{ {runtime.list_images()}; }}"
         find_member = f"find_member() {{ {paths.find_member}; }}"
-        survey = "survey"
-        if self.host_details:
-            survey = f"{boot_script(paths)}\n{start_script(paths)}\n{host_details_script(paths, runtime)}\npreflight"
-        return with_packed_output(
-            f"{listeners.shell_functions()}\n{functions}\n{list_containers}\n{list_images}\n{find_member}\n{survey}"
-        )
+        sections = [listeners.shell_functions(), functions, list_containers, list_images, find_member]
+        return with_packed_output("\n".join([*sections, *self._optional_functions(), "survey"]))
+
+    def _optional_functions(self) -> Iterator[str]:
+        """Yield the shell functions for the requested facts. The host would have to parse the others in vain."""
+        if Fact.PACKAGES in self.facts:
+            yield load_scripts("observe/scripts/packages.sh")
+        if Fact.EXPOSURE in self.facts:
+            yield load_scripts(targets.FUNCTIONS)
+        if Fact.START in self.facts:
+            yield start_script(self.paths)
+        if Fact.BOOT in self.facts:
+            yield boot_script(self.paths)
+        if self.facts & DETAILS:
+            yield host_details_script(self.paths, self.runtime)
 
     def parse(self, host: str, stdout: bytes, times: tuple[float, float] | None = None) -> HostObservation:
         """Parse the script's output into a host's observation. Missing parts become unknown values.
@@ -133,7 +139,7 @@ class Survey(NamedTuple):
         runtime = self.runtime
         peers = self.peers
         output = split(unpack_output(stdout), self.token)
-        if not {"uid", "clock", "ended" if self.host_details else "images"} <= output.keys():
+        if not {"uid", "clock", "ended"} <= output.keys():
             return HostObservation(
                 host=host, error=Unknown(f"{host}: the script that reads the host's state broke off")
             )
@@ -143,7 +149,7 @@ class Survey(NamedTuple):
         uid = _user_id(output["uid"])
         sockets = _listeners(output)
         process = None
-        if not isinstance(sockets, Unknown):
+        if not isinstance(sockets, Unknown) and _reads_process(paths):
             running = processes.parse_processes(output["processes"].stdout)
             sockets = processes.with_published(sockets, running)
             process = processes.process_at(self.address, running, sockets)
@@ -168,19 +174,19 @@ class Survey(NamedTuple):
             data=_data_directory(output, files.get(paths.data), paths),
             data_owners=output.read("owned", lambda text: frozenset(map(int, text.split())), "owners of the data"),
             beside={name: text.rpartition(" ")[2] for name, text in _pairs(output, "beside", "|")},
-            packages=dict(_pairs(output, "packages", "|")),
+            packages=dict(_pairs(output, "packages", "|")) if Fact.PACKAGES in self.facts else NOT_READ,
             listeners=sockets,
             process=process,
             sources=_source_addresses(output, peers),
             has_address=_has_address(output),
             addresses=output.read("addresses", lambda text: frozenset(re.findall(_ADDRESS, text)), "addresses"),
             apiserver=_apiserver_state(output, files, texts, paths, runtime),
-            host_details=parse_host_details(output, paths, runtime, peers, times) if self.host_details else NOT_READ,
+            host_details=parse_host_details(output, paths, runtime, peers, times),
             has_selinux=not output["selinux"].code,
             denials=parse_denials(output["selinux"].stdout),
             boot=parse_boot(output),
             targets=targets.targets_at(self.address, sockets, output),
-            last_start=output.read("start", parse_start) if self.host_details else None,
+            last_start=output.read("start", parse_start) if Fact.START in self.facts else None,
         )
 
     def _process_as_container(
@@ -196,6 +202,11 @@ class Survey(NamedTuple):
         if holders := processes.holders_at(self.address, sockets):
             return Unknown(f"the process on its ports (pid {min(holders)}) does not have {self.paths.database} open")
         return None
+
+
+def _reads_process(paths: Layout) -> bool:
+    """Whether the member's flags come from its process. Our own manifests list them all, and the kubelet obeys."""
+    return paths.foreign or not paths.deploy_mode.is_run_by_kubelet
 
 
 def _judged_keys(paths: Layout) -> list[str]:

@@ -1,13 +1,16 @@
 # shellcheck shell=sh
 # Reads a host: `survey` prints parts between marker lines with a random token. The runtime's script provides
-# `list_containers` and `list_images`; listeners.sh provides `ports` and `names_of`, packages.sh `packages`,
-# service.sh `service` and `program`, processes.sh `show_members`, and targets.sh `holders` and `show_sockets`.
-# selinux.sh provides `denials`. `find_member` prints the member's process, with the functions of identity.sh.
+# `list_containers` and `list_images`, and `find_member` prints the member's process, with the functions of identity.sh.
+# The other functions that `survey` calls are in the files beside this one.
 : "${token?}" "${observed?}" "${texts?}" "${limit?}" "${data?}" "${guard?}" "${wal_head?}" "${fifths?}" "${peers?}"
-: "${address?}" "${unit?}" "${user?}" "${removed?}" "${replaced?}" "${processes?}" "${all_sockets?}"
-: "${is_unlisted?}" "${keys?}" "${follows_links?}"
+: "${address?}" "${unit?}" "${user?}" "${removed?}" "${replaced?}" "${processes?}" "${facts?}"
+: "${is_unlisted?}" "${keys?}" "${follows_links?}" "${is_service?}"
 
+newline='
+'
 exec 3>&1
+# needs FACT: whether a fact was asked for. model/facts.py describes them.
+needs() { case " $facts " in *" $1 "*) ;; *) return 1 ;; esac; }
 # part NAME COMMAND...: prints a command's stdout, then its exit code and stderr.
 part() {
     name=$1; shift
@@ -98,7 +101,6 @@ former() {
 }
 # Prints the other services that use the unit's binary, such as kubespray's etcd-events, with their running releases.
 beside() {
-    program=$(program "$unit")
     [ -z "$program" ] || grep -lE "^ExecStart=[-@:+!]*$program( |\$)" "${unit%/*}"/*.service | while read -r file; do
         [ "$file" != "$unit" ] || continue
         pid=$(systemctl show --property=MainPID --value "${file##*/}")
@@ -119,7 +121,8 @@ begun() {
     done
 }
 owned() { stat -c %u "$data" "$guard" "$guard"/* "$guard"/snap/* "$guard"/wal/* 2>/dev/null || :; }
-listed_ports() { printf '%s\n' "$on_ports"; return "$ports_code"; }
+# repeat CODE TEXT: stands in for a command whose output several parts need, and which has therefore run before.
+repeat() { printf '%s\n' "$2"; return "$1"; }
 # If no runtime lists the member's container, the data may be inside the container. Then this prints all etcds that root
 # has started, and the controller recognises the member by its port.
 member_pids() { find_member || [ -z "$is_unlisted" ] || etcd_candidates | those is_started_by_root; }
@@ -131,39 +134,76 @@ routes() {
     done
 }
 
-# shellcheck disable=SC2086 # IDs, one argument each
-survey() {
-    part clock date +%s.%N
-    part uid id -u
-    part hostname uname -n
-    [ "$user" = root ] || { part user id -u "$user"; part group id -g "$user"; }
+read_files() {
     part stat states
     part above above
     part sums sums
     part links links
     [ -z "$follows_links" ] || part behind behind
-    public_keys
+    ! needs keys || public_keys
     for path in $texts; do [ ! -f "$path" ] || part "text:$path" head -c "$limit" "$path"; done
-    [ ! -f "$unit" ] || { part "text:$unit" service "$unit"; part beside beside; part packages packages "$unit" "$(program "$unit")"; }
+    [ -f "$unit" ] || return 0
+    part "text:$unit" service "$unit"
+    program=$(program "$unit" 2>/dev/null)
+    part beside beside
+    ! needs packages || part packages packages "$unit" "$program"
+}
+read_data() {
     begun
     [ ! -d "$data" ] || part data ls -A1 "$data"
     [ ! -d "$guard" ] || part guard ls -A1 "$guard"
     part wal wal
     part former former
     part owned owned
-    part routes routes
-    [ -z "$address" ] || part own ip -o route get "$address"
-    part addresses ip -o address show
-    # The kernel takes 20 ms to list its sockets, so this list is used twice.
-    on_ports=$(ports 2>/dev/null); ports_code=$?
-    part ports listed_ports
-    on_ports_pids=$([ -z "$on_ports" ] || listed_ports | holders)
+}
+# read_member: also sets `members` to the IDs of the member's processes, and `settings` to what `show_members` prints.
+# shellcheck disable=SC2086 # IDs, one argument each
+read_member() {
+    listening=$(listening_sockets)
+    on_ports=$(ports "$listening" 2>/dev/null); ports_code=$?
+    part ports repeat "$ports_code" "$on_ports"
+    on_ports_pids=$([ -z "$on_ports" ] || repeat 0 "$on_ports" | holders)
     members=$([ -z "$on_ports" ] && [ "$ports_code" = 0 ] || member_pids 2>/dev/null)
-    [ -z "$processes" ] || part processes show_members $members
-    [ -z "$all_sockets" ] || for pid in $members; do part "sockets:$pid" show_sockets "/proc/$pid"; done
+    settings=
+    if [ -n "$processes" ] || needs start || needs exposure; then settings=$(show_members $members); fi
+    [ -z "$processes" ] && ! needs exposure || part processes repeat 0 "$settings"
+    ! needs exposure || for pid in $members; do part "sockets:$pid" sockets_of "$pid" "$listening"; done
+    # The running binary of a service is usually a copy of one of its images, so one checksum serves for both.
+    hashed_binary=/proc/$members/exe
+    # shellcheck disable=SC2034 # systemd.sh reads it
+    hashed_digest=$([ -z "$is_service" ] || ! needs images || sha256sum "$hashed_binary" 2>/dev/null)
     part containers list_containers
     # Read this after the runtime: if an etcd has ended by now, its container may already be removed.
     part etcds names_of $on_ports_pids $members
+}
+# shellcheck disable=SC2086 # IDs, one argument each
+read_host() {
+    part uid id -u
+    part hostname uname -n
+    [ "$user" = root ] || { part user id -u "$user"; part group id -g "$user"; }
+    read_files
+    read_data
+    part routes routes
+    [ -z "$address" ] || part own ip -o route get "$address"
+    part addresses ip -o address show
+    read_member
     part selinux denials
-    part images list_images
+    ! needs images || part images list_images
+    ! needs start || part start read_start "$settings" $members
+    ! needs tools || { part tools tools; part sockets sockets; [ -n "$members" ] || part closed closed; part runtime runtime; }
+    ! needs space || { part volumes volumes; part mounts mounts; part leftovers leftovers; part spare_files spare_files; }
+    ! needs kubelet || { part manifests manifests; part kubelets kubelets; }
+    ! needs boot || read_boot
+}
+
+# The clock is read first and last: the less time passes outside, the more precise is the difference from the
+# controller's clock. The peers are probed while the rest is read. A pipe stores the probes' output until it is printed.
+survey() {
+    part clock date +%s.%N
+    if needs peers; then
+        peers </dev/null | { exec 4<&0 </dev/null; read_host; part peers told <&4; }
+    else
+        read_host </dev/null
+    fi
+    part ended date +%s.%N
 }

@@ -17,12 +17,13 @@ def targets_at(address: str, listeners: Maybe[tuple[Listener, ...]], output: Hos
     if len(pids) != 1:
         return ()
     (pid,) = pids
-    return tuple(parse_targets(output[f"sockets:{pid}"].stdout))
+    running = (process for process in processes.parse_processes(output["processes"].stdout) if process.pid == pid)
+    process = next(running, None)
+    return tuple(parse_targets(output[f"sockets:{pid}"].stdout, process)) if process else ()
 
 
-def parse_targets(text: str) -> list[ExposureTarget]:
-    """Parse the sockets in the output of `show_sockets`. Return none for a container with its own network."""
-    running = processes.parse_processes(text)
-    if len(running) != 1 or running[0].is_published:
+def parse_targets(text: str, process: processes.ObservedProcess) -> list[ExposureTarget]:
+    """Parse the output of `sockets_of` for a process. Return none for a container with its own network."""
+    if process.is_published:
         return []
-    return listening_targets(parse_listeners(text), None if running[0].problem else running[0].flags)
+    return listening_targets(parse_listeners(text), None if process.problem else process.flags)

@@ -65,8 +65,8 @@ def _packages_of_changed_files(members: Iterable[MemberState], desired: DesiredS
     for member in members:
         texts = member.definition or "", desired.definitions[member.name]
         old, new = (member.deploy_mode.parts(text, member.paths.definition) for text in texts)
-        changed = {path: name for path, name in member.host.packages.items() if old.get(path) != new.get(path)}
-        packages[member.name] = changed
+        owned = {} if isinstance(member.host.packages, Unknown) else member.host.packages
+        packages[member.name] = {path: name for path, name in owned.items() if old.get(path) != new.get(path)}
     return packages
 
 

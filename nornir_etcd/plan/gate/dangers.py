@@ -18,6 +18,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import NamedTuple, get_args
 
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.plan.actions import Disturbance
 from nornir_etcd.plan.gate import apiservers, links, machine, start, voters
 from nornir_etcd.plan.gate.question import Objection, Question
@@ -51,6 +52,16 @@ LINKS = "the links between the members"
 BOOT = "the start at boot"
 API = "API servers"
 
+
+def unread_facts(question: Question) -> Objection | None:
+    """Object if the observation lacks facts that the other checks need. They might take them for absent."""
+    if missing := Fact.GATE & ~question.state.observation.facts:
+        names = ", ".join(str(fact.name).lower() for fact in missing)
+        return Objection(f"the safety checks need facts that were not read: {names}", "report this bug", "unclear")
+    return None
+
+
+UNREAD = Danger("facts.unread", unread_facts, ALL)
 NO_QUORUM = Danger("quorum.none", voters.without_quorum, ALL)
 CLUSTER_DANGERS = (
     Danger("cluster.differing_lists", voters.differing_lists, ALL),
@@ -74,7 +85,7 @@ MACHINE_DANGERS = (
     Danger("apiserver.last", apiservers.last_apiserver, ABSENCE, API),
 )
 """The dangers to other services. If a machine stops, they apply even if the member itself is down."""
-DANGERS = (NO_QUORUM, *CLUSTER_DANGERS, *START_DANGERS, *MACHINE_DANGERS)
+DANGERS = (UNREAD, NO_QUORUM, *CLUSTER_DANGERS, *START_DANGERS, *MACHINE_DANGERS)
 
 
 def objections(question: Question) -> list[Objection]:
@@ -100,6 +111,7 @@ def _all_objections(question: Question) -> Iterator[Objection]:
 
 
 def _cluster_objections(question: Question) -> Iterator[Objection]:
+    yield from _check_dangers(question, (UNREAD,))
     if not question.is_harmless:
         yield from _check_dangers(question, CLUSTER_DANGERS if question.state.member_list else (NO_QUORUM,))
     yield from _check_dangers(question, START_DANGERS)

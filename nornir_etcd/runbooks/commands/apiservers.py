@@ -27,7 +27,6 @@ def apiservers_command(*, update_kubeadm_config: bool) -> Command:
     """Return the `Command` that describes `apiservers` with these arguments."""
     return Command(
         inputs=(EndpointOptions(all_members=True), KubeadmConfig(gets_servers=update_kubeadm_config)),
-        deep="never",
         reads=(read_backups_if_unmanaged, read_kubeadm_if_needed),
         plans=Planner(
             plan_apiservers,

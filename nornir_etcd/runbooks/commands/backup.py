@@ -7,6 +7,7 @@ from nornir_etcd.checks.data import backups
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import ClusterProgress
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.lineage import NewestBackups
 from nornir_etcd.model.unfinished import ALL_WORK
 from nornir_etcd.plan.data.backup import BackupOptions, plan_backup
@@ -17,8 +18,14 @@ def backup_command(options: BackupOptions) -> Command:
     """Return the `Command` that describes `backup create` with these arguments."""
     return Command(
         inputs=(options,),
-        deep="never",
-        plans=Planner(plan_backup, independent_of=ALL_WORK, refuses=(), needs_hosts=False, changes_cluster=False),
+        plans=Planner(
+            plan_backup,
+            needs=Fact.SPACE | Fact.PEERS,  # They show the incidents during the backup.
+            independent_of=ALL_WORK,
+            refuses=(),
+            needs_hosts=False,
+            changes_cluster=False,
+        ),
         preflight=Preflight(without_tls=None, checks=()),
         locks=None,  # Concurrent backups are harmless, because the store never overwrites a backup.
         concludes=_with_content_findings,

@@ -6,6 +6,7 @@ from nornir_etcd.checks.certificates import authorities, served
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import Situation
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.observe.ca_copies import observe_ca_copies
 from nornir_etcd.plan import guards
@@ -28,9 +29,9 @@ def certs_renew_command(renewal: Renewal) -> Command:
     return Command(
         implies={"accept_downtime": True},  # Its only restarts have a confirmation of their own.
         inputs=(renewal, Attended()),
-        deep="never",
         reads=(read_backups_if_unmanaged, read_copies_of_expired_cas, read_shared_cas),
         plans=Planner(
+            needs=Fact.GATE,
             independent_of=SHORT_STOPS | ROLLOUTS,  # Other work may need its certificates.
             refuses=(guards.other_files, *guards.UNCLEAR_CLUSTER),
             decides=partial(import_first, plan_renewal),

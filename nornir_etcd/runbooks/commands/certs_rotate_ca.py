@@ -23,7 +23,6 @@ def certs_rotate_ca_command(rotation: RotationOptions) -> Command:
     """Return the `Command` that describes `certs rotate-ca` with these arguments."""
     return Command(
         inputs=(rotation, EndpointOptions(), KubeadmConfig(), Removal()),
-        deep="never",
         reads=(read_backups_if_unmanaged, remember_rotation, read_clients_if_rotating, read_shared_cas),
         plans=Planner(
             continues={*SHORT_STOPS, "rotation"},

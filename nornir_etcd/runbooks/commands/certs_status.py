@@ -6,4 +6,4 @@ from nornir_etcd.engine.command import Command
 
 def certs_status_command() -> Command:
     """Return the `Command` that describes `certs status`."""
-    return Command(deep="never", checks=(transport.check, flaws.check, served.check, authorities.check))
+    return Command(checks=(transport.check, flaws.check, served.check, authorities.check))

@@ -18,6 +18,7 @@ from nornir_etcd.engine.situation import ClusterProgress
 from nornir_etcd.exceptions import EtcdUnreachable, InventoryError, StepFailed, argument
 from nornir_etcd.model.activity.cluster import WatchOptions
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.observe.activity.cluster import watch_cluster
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.settings.problems import short_repr
@@ -39,7 +40,7 @@ def diagnose_command(
         InventoryError: an argument is invalid.
     """
     options = WatchOptions(_watch_seconds(duration), _log_start(since, time.time()), write)
-    return Command(inputs=(options,), deep="never", locks=None, sequence=watch_and_diagnose)
+    return Command(inputs=(options,), locks=None, sequence=watch_and_diagnose)
 
 
 def watch_and_diagnose(
@@ -51,7 +52,7 @@ def watch_and_diagnose(
         StepFailed: the run was interrupted.
     """
     with nornir_of(command, nr, inventory, cluster, run) as limited:
-        situation = read_cluster(command, limited, cluster, run, deep=False)
+        situation = read_cluster(command, limited, cluster, run, Fact.GATE)
         report = cluster_report(command, ClusterProgress(situation))
         if absence := read_absence(situation.state):
             error = EtcdUnreachable(absence.problem, host=cluster.name, remedy=absence.remedy)

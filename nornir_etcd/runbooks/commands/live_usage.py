@@ -21,6 +21,7 @@ from nornir_etcd.etcd_client.rpc import member_status
 from nornir_etcd.etcd_client.scan import KeyScan
 from nornir_etcd.exceptions import EtcdRefused, EtcdUnreachable, NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState, denial_hiding_quorum
 from nornir_etcd.observe.metrics import scrape
@@ -41,7 +42,7 @@ PAGE_TIMEOUT_FACTOR = 10
 def count_live(command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext) -> ClusterReport:
     """Count the keys of a running cluster, and return its report with the result or the error."""
     with nornir_of(command, nr, inventory, cluster, run) as limited:
-        situation = read_cluster(command, limited, cluster, run, deep=False)
+        situation = read_cluster(command, limited, cluster, run, Fact.NONE)
         report = cluster_report(command, ClusterProgress(situation))
         try:
             return report.model_copy(update={"usage": _live_usage(situation)})
@@ -51,7 +52,7 @@ def count_live(command: Command, nr: Nornir, inventory: Inventory, cluster: Clus
 
 def live_usage_command(name: str) -> Command:
     """Return the command that counts the keys of a running cluster."""
-    return Command(name, deep="never", locks=None, sequence=count_live)
+    return Command(name, locks=None, sequence=count_live)
 
 
 def _live_usage(situation: Situation) -> UsageReport:

@@ -10,6 +10,7 @@ from nornir_etcd.engine.context import never_interrupted
 from nornir_etcd.engine.one_cluster import run_command
 from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import Situation
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.model.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.observe.apiserver import is_compacted_by_clients
@@ -35,10 +36,10 @@ def maintain_command(maintenance: Maintenance) -> Command:
     return Command(
         inputs=(maintenance,),
         surveys=choose_leaders,
-        deep="always",
         reads=(expect_maintenance, read_client_compaction, read_backups_if_unmanaged, read_offline_readiness),
         plans=Planner(
             plan_maintenance,
+            needs=Fact.GATE | Fact.DEEP,
             continues=SHORT_STOPS,
             independent_of=ROLLOUTS,
             refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER),

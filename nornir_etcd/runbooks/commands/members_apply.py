@@ -4,6 +4,7 @@ from nornir_etcd.checks import SUBJECTS
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.comparison import compare_before_change
 from nornir_etcd.engine.situation import Situation
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions, apiserver_lines
@@ -23,9 +24,9 @@ def members_apply_command(removal: Removal, endpoints: EndpointOptions) -> Comma
     return Command(
         inputs=(removal, endpoints._replace(follows_members=True), KubeadmConfig()),
         hosts="with former",
-        deep="always",
         reads=(compare_before_repair, read_backups_if_unmanaged, read_kubeadm_if_needed),
         plans=Planner(
+            needs=Fact.HOST | Fact.DEEP,
             continues={*SHORT_STOPS, "membership"},
             independent_of=ROLLOUTS,  # A member may have to be replaced before any other work can go on.
             refuses=(guards.unknown_start, *guards.UNCLEAR_CLUSTER),

@@ -12,6 +12,7 @@ from nornir_etcd.engine.machines import MAX_PARALLEL_CLUSTERS, Machine, machine_
 from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.model.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.observe.cluster import observe
@@ -27,9 +28,9 @@ def move_leader_command(*, nr: Nornir, leader: str | Host | None, hosts: object)
     """Return the `Command` that describes `move-leader` with these arguments."""
     spreading = Command(
         surveys=choose_leaders,
-        deep="never",
         plans=Planner(
             plan_leader,
+            needs=Fact.GATE,
             independent_of=SHORT_STOPS | ROLLOUTS,
             refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER),
             needs_hosts=False,
@@ -66,7 +67,7 @@ def choose_leaders(
 
     def observe_state(cluster: Cluster) -> ClusterState:
         with isolated_nornir(nr, [inventory.hosts[member.name] for member in cluster.members]) as limited:
-            return cluster_state(cluster, observe(limited, cluster))
+            return cluster_state(cluster, observe(limited, cluster, Fact.NONE))
 
     with ThreadPool(max_workers=MAX_PARALLEL_CLUSTERS, thread_name_prefix="leaders") as pool:
         states = list(pool.map(observe_state, (cluster for cluster in clusters if shared[cluster.name] & machines)))

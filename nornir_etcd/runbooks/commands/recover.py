@@ -8,6 +8,7 @@ from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.inventory import host_names
 from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import Situation
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.unfinished import ALL_WORK
 from nornir_etcd.observe.disks import observe_raft_logs
 from nornir_etcd.observe.v2_keys import observe_v2_keys
@@ -30,9 +31,9 @@ def recover_command(recovery: Recovery) -> Command:
         inputs=(recovery._replace(lost=frozenset(host_names(recovery.lost, "lost"))), EndpointOptions(), Removal()),
         hosts="with former",
         keeps_modes=True,
-        deep="always",
         reads=(read_recovery_sources,),
         plans=Planner(
+            needs=Fact.HOST | Fact.DEEP,
             continues={"recovery"},
             independent_of=ALL_WORK,
             refuses=(guards.unknown_start_of_cluster, *guards.UNCLEAR_CLUSTER, guards.newer_data),

@@ -19,7 +19,6 @@ def retirement_command(removal: Removal) -> Command:
     return Command(
         inputs=(removal,),
         hosts="with former",
-        deep="never",
         reads=(read_users,),
         plans=Planner(plan_retirement, independent_of=ALL_WORK, refuses=(guards.differing_lists,), needs_hosts=False),
         preflight=Preflight(without_tls=None, checks=()),

@@ -113,7 +113,6 @@ def undelete_command(
     )
     return Command(
         inputs=(UndeleteRequest(targets, namespace or "", saved, folder, via or "", time, parse_exclusions(exclude)),),
-        deep="never",
         plans=planner if targets else None,
         preflight=Preflight(without_tls=None, access=None, checks=()),
         # A hold does not matter, because `undelete` disturbs no member.

@@ -13,6 +13,7 @@ from nornir_etcd.engine.preflight import Preflight, Readiness, check_ready_to_st
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.etcd.versions import find_bad_release, version_or_none
 from nornir_etcd.exceptions import InventoryError, argument
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.unfinished import SHORT_STOPS
 from nornir_etcd.observe.disks import observe_v2store
@@ -49,6 +50,7 @@ def upgrade_command(
         other = argument("skip_rehearsal" if skip_rehearsal else "update_kubeadm_config")
         raise InventoryError(f"{argument('rehearse_only')}: cannot be used with {other}")
     planner = Planner(
+        needs=Fact.HOST | Fact.DEEP,
         continues={*SHORT_STOPS, "upgrade"},
         independent_of={"rotation", "apiservers"},
         refuses=(guards.uneditable_release, *guards.UNCLEAR_CLUSTER),
@@ -62,7 +64,6 @@ def upgrade_command(
             KubeadmConfig(gets_version=update_kubeadm_config),
             EndpointOptions(),
         ),
-        deep="always",
         reads=(
             expect_running_tag_style,
             read_recent_backups,

@@ -47,9 +47,9 @@ _GUARDS_OF_CLEAN_UP = _GUARDS._replace(independent_of=ALL_WORK, needs_hosts=Fals
 
 
 def read_members(session: RunbookSession) -> Situation:
-    """Observe the cluster, without the deep readings that only the checks need."""
+    """Observe the cluster, without the facts that only the checks need."""
     command = Command(session.run.name, plans=_GUARDS)
-    return read_cluster(command, session.nr, session.cluster, session.run, deep=False)
+    return read_cluster(command, session.nr, session.cluster, session.run, command.facts_to_plan)
 
 
 def on_all_hosts(session: RunbookSession, call: TaskCall) -> AggregatedResult:

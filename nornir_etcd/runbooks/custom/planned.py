@@ -251,7 +251,7 @@ class PlannedCommand:
         else:
             yield Stop(())
             if session.changes != self._changes_seen and self._command.checks and not session.run.dry_run:
-                situation = read_again(self._command, progress.situation, deep=progress.situation.deep)
+                situation = read_again(self._command, progress.situation, progress.situation.observation.facts)
                 progress = replace(progress, situation=situation)
             report = yield from check_and_report(self._command, progress)
         add_report(session, self._command, report, position)

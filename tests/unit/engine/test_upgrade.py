@@ -25,6 +25,7 @@ from nornir_etcd.engine.options import RunOptions
 from nornir_etcd.engine.outcome import cluster_report
 from nornir_etcd.engine.situation import ClusterProgress, Situation
 from nornir_etcd.exceptions import CommandFailed, EtcdError, LocksRefused, StepFailed
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.backup_reason import OwnBackups
 from nornir_etcd.plan.deployment.rolling_restart import move_leader_first
@@ -327,7 +328,7 @@ def look(
     options = RunOptions(overrides=overrides)
     run = RunContext(UPGRADE.name, options, world.names, False, templates(), Selection(), {}, changes_hosts=True)
     (cluster,), _ = clusters_in(nr.inventory, overrides)
-    return reading.read_cluster(UPGRADE, nr, cluster, run, deep=True)
+    return reading.read_cluster(UPGRADE, nr, cluster, run, Fact.HOST | Fact.DEEP)
 
 
 @pytest.fixture
@@ -344,7 +345,7 @@ def test_a_long_path_advances_one_stage_per_run(monkeypatch: pytest.MonkeyPatch)
     assert [member.settings.etcd_version for member in found.cluster.members] == ["3.5.36-0"] * 3
     assert all("ikubeops/etcd:3.5.36-0" in text for text in found.desired.definitions.values())
     assert found.notes == (Mentions("stage 1 of 2", "3.4.35 -> 3.5.36 -> 3.6.14", "same command"),)
-    assert reading.read_again(UPGRADE, found, deep=True).notes == found.notes, (
+    assert reading.read_again(UPGRADE, found, Fact.HOST | Fact.DEEP).notes == found.notes, (
         "the second look, with the locks, is at the stage"
     )
 

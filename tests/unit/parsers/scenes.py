@@ -17,6 +17,7 @@ from nornir_etcd.checks.onset import with_onset
 from nornir_etcd.deployment.modes import require_changeable
 from nornir_etcd.engine.preflight import Preflight, run_preflight
 from nornir_etcd.engine.situation import with_host_details
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.host import with_binary_as_image
@@ -79,7 +80,7 @@ class Scene:
         member, *others = self.world.cluster.members
         peers = [other.address for other in others]
         return Survey(
-            layout(member.settings), member.deploy_mode.runtime, TOKEN, member.address, peers, host_details=True
+            layout(member.settings), member.deploy_mode.runtime, TOKEN, member.address, peers, facts=Fact.HOST
         )
 
     @property

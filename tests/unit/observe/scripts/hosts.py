@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.deployment.runtimes import runtime
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.observation import HostDetails, HostObservation
 from nornir_etcd.observe.scripts.survey import Survey
 from tests.unit.builders import make_layout
@@ -59,7 +60,7 @@ class Tree:
     version: str = "cat version.txt"
     address: str = ""
     peers: Sequence[str] = ()
-    host_details: bool = False
+    facts: Fact = Fact.INSTALLED
     before: str = "/nowhere"  # a folder of commands that are found first
 
     @property
@@ -71,7 +72,7 @@ class Tree:
     @property
     def asked(self) -> Survey:
         """What the host is asked."""
-        return Survey(self.paths, CONTAINERD, TOKEN, self.address, self.peers, self.host_details)
+        return Survey(self.paths, CONTAINERD, TOKEN, self.address, self.peers, self.facts)
 
     def write(self, path: str, content: bytes, mode: int = 0o644) -> None:
         """Write a file and the folders above it."""

@@ -14,10 +14,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.observation import Manifests
 from nornir_etcd.observe.scripts import preflight as script
 from nornir_etcd.observe.scripts.preflight import TOOLS as NEEDED
-from nornir_etcd.unknown import Unknown
+from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.effort import SHELLS
 from tests.unit.observe.scripts.hosts import IMAGE, OWN, Tree, host_details
 from tests.unit.observe.scripts.hosts import TOOLS as SURVEYED
@@ -33,7 +34,7 @@ def tree(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mon
     monkeypatch.setattr(script, "PROBE_SECONDS", 20)  # a busy machine takes two to start a shell
     probe = ("nc",) if request.param == "busybox" else ("bash",)
     tools = {*SURVEYED, *NEEDED, *OWN, *probe}
-    return Tree(tmp_path, shell=request.param, tools=tools, peers=[SILENT], host_details=True)
+    return Tree(tmp_path, shell=request.param, tools=tools, peers=[SILENT], facts=Fact.HOST)
 
 
 @contextmanager
@@ -81,9 +82,18 @@ def test_a_host_without_faults_is_read_whole(tree: Tree) -> None:
     assert seen.peers == {SILENT: "refused"}
 
 
-def test_nothing_of_it_is_read_if_nothing_is_asked(tree: Tree) -> None:
-    tree.host_details = False
-    assert isinstance(tree.survey().host_details, Unknown)
+@pytest.mark.parametrize("fact", [Fact.NONE, Fact.TOOLS, Fact.SPACE, Fact.KUBELET, Fact.PEERS, Fact.IMAGES], ids=str)
+def test_a_fact_is_read_only_if_it_is_asked_for_and_is_unknown_otherwise(tree: Tree, fact: Fact) -> None:
+    tree.facts = fact
+    details = host_details(tree)
+    values = {
+        Fact.TOOLS: details.missing_tools,
+        Fact.SPACE: details.volumes,
+        Fact.KUBELET: details.kubelets,
+        Fact.PEERS: details.peers[SILENT],
+        Fact.IMAGES: details.digests,
+    }
+    assert {asked for asked, value in values.items() if value is not NOT_READ} == set(fact)
 
 
 @pytest.mark.parametrize("tool", ["stat", "sha256sum", "readlink", "od", "dd", "mv"])

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.observe.scripts.preflight import TOOLS as NEEDED
 from tests.effort import SHELLS
 from tests.unit.observe.scripts.hosts import OWN, TOOLS, Tree, host_details
@@ -15,7 +16,7 @@ from tests.unit.observe.scripts.hosts import OWN, TOOLS, Tree, host_details
 @pytest.mark.costly
 @pytest.mark.parametrize("shell", SHELLS)
 def test_only_plain_files_with_etcds_names_are_listed(shell: str, tmp_path: Path) -> None:
-    tree = Tree(tmp_path, shell=shell, tools={*TOOLS, *NEEDED, *OWN}, host_details=True)
+    tree = Tree(tmp_path, shell=shell, tools={*TOOLS, *NEEDED, *OWN}, facts=Fact.HOST)
     assert host_details(tree).spare_files == ()
     member = Path(tree.paths.guard)
     busy = f"snap/db.tmp.{os.getpid()}"

@@ -17,6 +17,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from nornir_etcd.deployment.modes import DEPLOY_MODES
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.observation import DataDirectory, FileState, HostObservation
 from nornir_etcd.model.paths import layout
 from nornir_etcd.observe.scripts.survey import Survey
@@ -43,7 +44,7 @@ def test_the_script_fits_into_the_packet_that_follows_its_request(mode: str) -> 
     """A longer one waits a round trip: see `Transport.start_command`. 2 KiB are left for sudo and for longer paths."""
     settings = make_layout("/etc/kubernetes/pki", "/etc/kubernetes", "/var/lib/etcd").deploy_mode.settings
     paths = layout(settings.model_copy(update={"etcd_deploy_mode": mode, "container_runtime": "docker"}))
-    script = Survey(paths, paths.deploy_mode.runtime, TOKEN, host_details=True, sockets=True).script()
+    script = Survey(paths, paths.deploy_mode.runtime, TOKEN, facts=Fact.ALL).script()
     assert len(gzip.compress(script.encode())) < 30 * 1024
 
 
@@ -266,7 +267,7 @@ def invented_nothing(seen: HostObservation, whole: HostObservation) -> None:
 
 
 def test_a_file_that_could_not_be_read_is_not_taken_for_an_empty_one() -> None:
-    usual = {"uid": (0, "0\n", ""), "clock": (0, "1\n", ""), "images": (0, "{}", "")}
+    usual = {"uid": (0, "0\n", ""), "clock": (0, "1\n", ""), "ended": (0, "1\n", "")}
     failed = {
         f"text:{PATHS.definition}": (1, "", f"cat: {PATHS.definition}: Input/output error"),
         f"text:{PATHS.ca}": (0, "", ""),
@@ -386,7 +387,7 @@ words = st.one_of(
 
 @given(st.dictionaries(st.sampled_from(NAMES), st.tuples(st.integers(0, 255), words, words)))
 def test_an_answer_that_makes_no_sense_is_read_without_an_error(parts: dict[str, tuple[int, str, str]]) -> None:
-    usual = {"uid": (0, "0\n", ""), "clock": (0, "1\n", ""), "images": (0, "{}", "")}
+    usual = {"uid": (0, "0\n", ""), "clock": (0, "1\n", ""), "ended": (0, "1\n", "")}
     seen = Survey(PATHS, CONTAINERD, TOKEN).parse("h", answer(usual | parts))
     assert seen.error is None or "broke off" in seen.error.reason
 
@@ -400,14 +401,14 @@ def test_any_bytes_are_an_answer_that_broke_off(output: bytes) -> None:
 def test_only_a_path_that_is_named_itself_is_absent(absent: str) -> None:
     """An unreadable mount is not absent because a path that begins with its name is."""
     said = f"stat: cannot statx '/x/etcd': Input/output error\nstat: cannot statx '/x/etcd-certs/ca.pem': {absent}"
-    usual = {"uid": (0, "0\n", ""), "clock": (0, "1\n", ""), "images": (0, "{}", ""), "stat": (1, "", said)}
+    usual = {"uid": (0, "0\n", ""), "clock": (0, "1\n", ""), "ended": (0, "1\n", ""), "stat": (1, "", said)}
     seen = Survey(PATHS, CONTAINERD, TOKEN).parse("h", answer(usual))
     assert seen.files == {PATHS.ca: FileState("absent")}
     assert seen.data == Unknown("/x/etcd could not be read")
 
 
 def test_a_stat_that_makes_no_sense_leaves_the_path_unknown() -> None:
-    usual = {"uid": (0, "0\n", ""), "clock": (0, "1\n", ""), "images": (0, "{}", "")}
+    usual = {"uid": (0, "0\n", ""), "clock": (0, "1\n", ""), "ended": (0, "1\n", "")}
     odd = {"stat": (0, "directory|rwx|0:0|4096|1|/x/etcd", "")}
     seen = Survey(PATHS, CONTAINERD, TOKEN).parse("h", answer(usual | odd))
     assert "/x/etcd" not in seen.files

@@ -9,10 +9,11 @@ from unittest.mock import ANY
 
 from nornir_etcd.etcd.answers import Alarm, MemberInfo
 from nornir_etcd.model.apiserver import parse_apiserver
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.machine import Boot, OtherEtcd, OtherMember, Starter
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.plan.certificates.issue import leaf_request
-from nornir_etcd.plan.gate import apiservers, links, machine, start, voters
+from nornir_etcd.plan.gate import apiservers, dangers, links, machine, start, voters
 from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.mentions import Mentions
@@ -170,6 +171,11 @@ class Situation(NamedTuple):
 
 SITUATIONS = {
     "healthy": Situation(None, observed, ""),
+    "a fact was not read": Situation(
+        dangers.unread_facts,
+        lambda world: replace(observed(world), facts=Fact.ALL & ~Fact.START),
+        f"{ABSENT} hand-over take-over",
+    ),
     "no read is answered": Situation(voters.without_quorum, _without_leader, f"{ABSENT} hand-over take-over"),
     "two member lists": Situation(
         voters.differing_lists, _outdated_list, f"{ABSENT} hand-over take-over", Mentions("lists")
