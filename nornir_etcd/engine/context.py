@@ -8,6 +8,7 @@ from typing import NamedTuple
 from nornir_etcd.checks.selection import Selection
 from nornir_etcd.engine.backup_ages import StorePool
 from nornir_etcd.engine.options import RunOptions
+from nornir_etcd.engine.shared_reading import SharedReading
 from nornir_etcd.exceptions import RemoteError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.changes import Change
@@ -44,6 +45,7 @@ class RunContext(NamedTuple):
         clusters: all clusters of the inventory; empty on a worker.
         reviewed: the changes that a reviewed plan allows, by cluster; empty without such a plan.
         id: a random value that identifies the run in the hosts' history.
+        shared: the reading that the parts of a job share on one cluster; None for a single command.
     """
 
     name: str
@@ -60,6 +62,7 @@ class RunContext(NamedTuple):
     clusters: tuple[Cluster, ...] = ()
     reviewed: Mapping[str, frozenset[Change]] = {}
     id: str = ""
+    shared: SharedReading | None = None
 
     def announcer(self, cluster: Cluster) -> Announcer:
         """Return the function that sends the progress events of a cluster."""

@@ -78,6 +78,9 @@ def nornir_of(
         members += leaving_hosts_to_read(
             nr, inventory, cluster, all_running=command.hosts != "members" and run.options.ssh
         )
+    if run.shared and run.shared.has_hosts(member.name for member in members):
+        yield run.shared.nr
+        return
     with isolated_nornir(nr, [inventory.hosts[member.name] for member in members], dry_run=run.dry_run) as limited:
         yield limited
 

@@ -51,7 +51,9 @@ def read_cluster(  # noqa: PLR0913 - the run, and how much to read
         NornirEtcdError: something on the controller cannot be read, such as the store of the backups.
     """
     stored = store_of(cluster).read()
-    observation = _observe_for_command(command, nr, cluster, run, facts)
+    shared = run.shared if run.shared and run.shared.nr is nr else None
+    observation = shared.latest(facts) if shared and before is None else None
+    observation = observation or _observe_for_command(command, nr, cluster, run, facts)
     store = with_installed(stored, cluster_state(cluster, observation).members, datetime.now(tz=UTC))
     if store.outdated and not any(map(borrowed_files, nr.inventory.hosts.values())):
         borrow_from_hosts(nr, cluster, observation.hosts)  # The members may no longer accept this copy's certificate.
@@ -64,6 +66,8 @@ def read_cluster(  # noqa: PLR0913 - the run, and how much to read
             cluster = as_found
             observation = _observe_for_command(command, nr, cluster, run, facts)
             inputs = (*inputs, unmoved)
+    if shared:
+        shared.observation = observation
     desired = desired_state(nr, cluster, run, store, observation).with_inputs(*inputs)
     situation = Situation(nr, run, store, observation, desired, cluster, notes=before.notes if before else ())
     if needs_snapshots(situation.state):

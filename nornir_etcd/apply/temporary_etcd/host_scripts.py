@@ -9,7 +9,12 @@ import secrets
 import shlex
 from typing import NamedTuple
 
-from nornir_etcd.apply.temporary_etcd.on_controller import MEMBER_FLAGS, WAL_BYTES, client_tls_flags
+from nornir_etcd.apply.temporary_etcd.on_controller import (
+    MEMBER_FLAGS,
+    QUICK_ELECTION_FLAGS,
+    WAL_BYTES,
+    client_tls_flags,
+)
 from nornir_etcd.apply.temporary_etcd.supervise import REMOVE_FOLDER, supervision_script
 from nornir_etcd.deployment.runtimes import Runtime
 from nornir_etcd.deployment.runtimes.identity import LAUNCH
@@ -107,6 +112,7 @@ def _tool_arguments(folder: str) -> list[str]:
 def _etcd_flags(job: RestoreJob, folder: str) -> list[str]:
     return [
         *MEMBER_FLAGS,
+        *QUICK_ELECTION_FLAGS,
         *client_tls_flags(f"{folder}/run"),
         f"--data-dir={folder}/run/data",
         f"--listen-peer-urls={TEMPORARY_PEER_URL}",

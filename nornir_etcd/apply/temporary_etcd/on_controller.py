@@ -13,6 +13,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
+from nornir_etcd.etcd.durations import QUICK_ELECTION
 from nornir_etcd.etcd.log import NO_DAMAGE, fatal_messages, quoted_message
 from nornir_etcd.etcd.urls import TEMPORARY_PEER_URL
 from nornir_etcd.etcd_client.connection import Etcd
@@ -36,6 +37,7 @@ MEMBER_FLAGS = (
     f"--initial-cluster={_NAME}={TEMPORARY_PEER_URL}",
     f"--initial-advertise-peer-urls={TEMPORARY_PEER_URL}",
 )
+QUICK_ELECTION_FLAGS = tuple(f"--{name}={value}" for name, value in QUICK_ELECTION.items())
 NOT_RESTORED = "its snapshot cannot be restored"
 NOT_STARTED = "etcd does not start with it"
 _POLL_SECONDS = 0.05
@@ -112,6 +114,7 @@ def start_temporary_etcd(
     files = write_one_day_certificates(scratch.folder)
     flags = [
         *MEMBER_FLAGS,
+        *QUICK_ELECTION_FLAGS,
         "--data-dir=data",
         f"--quota-backend-bytes={quota}",
         f"--listen-peer-urls={TEMPORARY_PEER_URL}",

@@ -29,6 +29,8 @@ from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import BackupDamaged, BackupError, BackupNotTested, NornirEtcdError
 from nornir_etcd.images.provide import upload_etcd_binaries
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.facts import Fact
+from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.plan.stop_start.base import tools_of
@@ -66,8 +68,14 @@ class _SnapshotFile(NamedTuple):
 
 
 @contextmanager
-def restore_beside_member(
-    nr: Nornir, cluster: Cluster, job: RestoreJob, scratch: ScratchDirectory, snapshot: Path
+def restore_beside_member(  # noqa: PLR0913 - cluster, backup and its file
+    nr: Nornir,
+    cluster: Cluster,
+    job: RestoreJob,
+    scratch: ScratchDirectory,
+    snapshot: Path,
+    *,
+    observation: ClusterObservation | None,
 ) -> Iterator[on_controller.RestoredEtcd]:
     """Restore a snapshot on the first suitable member host, and yield the temporary etcd. The leader is tried last.
 
@@ -77,12 +85,13 @@ def restore_beside_member(
         job: the parameters of the test restore.
         scratch: a private folder on the controller.
         snapshot: the snapshot's file in that folder.
+        observation: a recent observation of the cluster; None to make one.
 
     Raises:
         BackupDamaged: etcd rejects the snapshot.
         BackupNotTested: no host can run the test restore.
     """
-    state = cluster_state(cluster, observe(nr, cluster))
+    state = cluster_state(cluster, observation or observe(nr, cluster, Fact.NONE))
     hosts_by_reason: dict[str, list[str]] = {}
     for member in sorted(state.members, key=lambda member: member.name == state.leader):
         with ExitStack() as running:

@@ -11,7 +11,7 @@ import shutil
 import subprocess
 import time
 from collections.abc import Callable
-from contextlib import AbstractContextManager, ExitStack, suppress
+from contextlib import AbstractContextManager, suppress
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -37,6 +37,7 @@ from nornir_etcd.exceptions import BackupDamaged, BackupError, EtcdRefused, Inve
 from nornir_etcd.model.backup_manifest import DATABASE, FULL_QUOTA_REMEDY, BackupManifest, RestoreTestResult
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.in_place import settings_for_release
+from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.plan.stop_start.base import tools_of
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.usage.encryption import secrets_text
@@ -53,7 +54,11 @@ _VERSION_LINE = r"(?m)^(?:etcd|etcdutl|etcdctl) [Vv]ersion: (\S+)"
 
 
 def run_test_restore(
-    nr: Nornir, cluster: Cluster, manifest: BackupManifest, report_progress: Callable[[int], None] = lambda _: None
+    nr: Nornir,
+    cluster: Cluster,
+    manifest: BackupManifest,
+    report_progress: Callable[[int], None] = lambda _: None,
+    observation: ClusterObservation | None = None,
 ) -> RestoreTestResult:
     """Restore a backup into a temporary etcd, compare the data with its manifest, and store the result.
 
@@ -65,6 +70,7 @@ def run_test_restore(
         cluster: the cluster (`clusters_in`).
         manifest: the backup's manifest (`nornir_etcd.backups.catalogue.read_backup_manifest`).
         report_progress: called with the number of bytes of the backup that were read.
+        observation: a recent observation of the cluster, from which to choose a member's host.
 
     Raises:
         BackupDamaged: the restored data is not that of the cluster.
@@ -86,7 +92,8 @@ def run_test_restore(
         restore: Restore = partial(restore_on_controller, programs=binaries, quota=quota, timeout=timeout)
     elif not name:
         members = {member.name for member in cluster.members}
-        restore = partial(restore_beside_member, nr.filter(filter_func=lambda host: host.name in members), cluster, job)
+        of_cluster = nr.filter(filter_func=lambda host: host.name in members)
+        restore = partial(restore_beside_member, of_cluster, cluster, job, observation=observation)
     elif name in nr.inventory.hosts:
         settings = settings_for_release(cluster.members[0], job.release, manifest.image)
         restore = partial(restore_on_host, nr.inventory.hosts[name], nr.config, settings, job)
@@ -94,8 +101,7 @@ def run_test_restore(
         raise InventoryError(f"etcd_rehearsal_host: expected a host of the inventory, found {name!r}")
     # Without the key, nothing is learnt about an encrypted backup.
     recorded = BackupDamaged if manifest.recipients and not identity else BackupError
-    with recording_failure(store, manifest.backup, recorded), ExitStack() as stack:
-        stack.callback(nr.close_connections, on_failed=True)
+    with recording_failure(store, manifest.backup, recorded):
         result = restore_and_compare(
             store,
             manifest,

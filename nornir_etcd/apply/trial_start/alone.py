@@ -10,6 +10,7 @@ from collections.abc import Callable, Collection, Mapping
 from nornir_etcd.deployment.files.arguments import flag_name, variable_name
 from nornir_etcd.deployment.files.config_edit import edited_config
 from nornir_etcd.deployment.files.invocation import Invocation
+from nornir_etcd.etcd.durations import QUICK_ELECTION
 from nornir_etcd.plan.start.differences import LISTEN_FLAGS
 from nornir_etcd.settings.addresses import parse_ip
 
@@ -108,13 +109,13 @@ def _logging_changes(flags: Mapping[str, str], kept_logs: Collection[str]) -> Fl
 
 
 def _election_changes(flags: Mapping[str, str]) -> FlagChanges:
-    """Return the flag changes that shorten elections: even a single member waits for up to one election timeout."""
+    """Return the flag changes that shorten elections, unless etcd would refuse the member's own values."""
     times = (flags.get("heartbeat-interval", "100"), flags.get("election-timeout", "1000"))
     if not all(re.fullmatch("[1-9][0-9]{0,5}", time) for time in times):
         return {}
     heartbeat_ms, election_ms = map(int, times)
     is_valid = 5 * heartbeat_ms <= election_ms <= MAX_ELECTION_MS
-    return {"heartbeat-interval": "10", "election-timeout": "50"} if is_valid else {}
+    return QUICK_ELECTION if is_valid else {}
 
 
 def _with_flags(invocation: Invocation, changes: FlagChanges) -> Invocation:

@@ -113,6 +113,7 @@ def _run_test_restore(inventory: BackupInventory, stored: ClusterStore, backup: 
     manifest = read_backup_manifest(stored.store, backup)
     progress = begin(manifest.archive.size if manifest.archive else 0)
     cluster = inventory.clusters[stored.cluster]
-    line = describe_test_restore(manifest, run_test_restore(inventory.nr, cluster, manifest, progress))
+    with inventory.nr as nr:
+        line = describe_test_restore(manifest, run_test_restore(nr, cluster, manifest, progress))
     identities = find_identities(inventory.nr, cluster, manifest)
     return f"{line}; {locked_text(identities)}" if isinstance(identities, Unknown) else line

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 from typing import Literal, NamedTuple
 
 from nornir_etcd.deployment.modes import mode_of_definition
+from nornir_etcd.etcd.durations import QUICK_ELECTION
 from nornir_etcd.etcd.flags import BOOLEAN, knows_flag, value_syntax
 from nornir_etcd.etcd.urls import METRICS_PORT
 from nornir_etcd.etcd.versions import Version
@@ -103,4 +104,4 @@ def flags_for_copy(definition: str, version: Version, folder: str) -> list[str]:
     overrides = {"data-dir": folder, "logger": "zap", "listen-metrics-urls": f"http://127.0.0.1:{METRICS_PORT}"}
     overrides |= dict.fromkeys(("listen-client-urls", "advertise-client-urls"), "http://127.0.0.1:2379")
     overrides |= {"listen-peer-urls": "http://127.0.0.1:2380"}
-    return [f"--{name}={value}" for name, value in (kept | overrides).items()]
+    return [f"--{name}={value}" for name, value in (kept | overrides | QUICK_ELECTION).items()]

@@ -4,7 +4,7 @@ import sys
 from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime
 from functools import partial
-from typing import Any, Literal, NamedTuple, get_args
+from typing import Any, Final, Literal, NamedTuple, get_args
 
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
@@ -23,7 +23,8 @@ from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.comparison import compare_snapshots
 from nornir_etcd.engine.context import RunContext, never_interrupted
 from nornir_etcd.engine.nights import read_night, save_night
-from nornir_etcd.engine.one_cluster import run_command
+from nornir_etcd.engine.one_cluster import nornir_of, run_command
+from nornir_etcd.engine.shared_reading import SharedReading
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.model.backup_manifest import NEWEST
 from nornir_etcd.model.cluster import Cluster
@@ -47,6 +48,7 @@ from nornir_etcd.workspace import workspace_folder
 
 Part = Literal["backup", "prove", "maintain", "renew", "verify"]
 """The parts of the nightly job, in their order."""
+_VERIFIED_HOSTS: Final = "with running former"
 
 
 def nightly_command(nr: Nornir, without: Sequence[str] | None, maintenance: Maintenance, builtin: bool) -> Command:
@@ -118,11 +120,15 @@ class _NightlyRun(NamedTuple):
         self, function: Callable[..., Report], arguments: Mapping[str, Any], **changed: Any
     ) -> ClusterReport:
         """Like `run_part`, for a command in whose place the workspace's file may run."""
-        file = self.night.files[function]
-        if file is None:
-            return self.run_part(_unattended(describe_call(function, self.nr, **arguments)), **changed)
-        call = RunbookCall(file, {}, arguments, reads_only=False, options_of=function, adjust=_unattended)
-        return self.run_part(Command(self.run.name, sequence=partial(run_steps, call)), **changed)
+        if file := self.night.files[function]:
+            call = RunbookCall(file, {}, arguments, reads_only=False, options_of=function, adjust=_unattended)
+            command = Command(self.run.name, sequence=partial(run_steps, call))
+        else:
+            command = _unattended(describe_call(function, self.nr, **arguments))
+        report = self.run_part(command, **changed)
+        if self.run.shared and any(step.started_at for step in report.plan):
+            self.run.shared.observation = None
+        return report
 
     def should_run(self, part: Part) -> bool:
         """Whether a part was selected, and the run is not interrupted."""
@@ -136,7 +142,14 @@ def run_nightly_job(
 
     The cluster is verified before it is changed, even if the part `verify` is skipped.
     """
-    night = _NightlyRun(parts, nr, inventory, cluster, run)
+    with nornir_of(Command(hosts=_VERIFIED_HOSTS), nr, inventory, cluster, run) as limited:
+        return _run_parts(
+            _NightlyRun(parts, nr, inventory, cluster, run._replace(shared=SharedReading(limited))), command
+        )
+
+
+def _run_parts(night: _NightlyRun, command: Command) -> ClusterReport:
+    run = night.run
     reports, skipped = _save_and_test(night)
     state = _verify(night, command, _record_of(night, skipped), reports, compares=not run.dry_run)
     compared = state
@@ -152,8 +165,8 @@ def run_nightly_job(
         night = night._replace(run=run._replace(interrupted=never_interrupted))
         state = with_comparison_of(compared, _verify(night, command, record, reports, compares=False))
     if not run.dry_run:
-        notes += save_night(nr, cluster, record)
-    if "verify" not in parts.parts:
+        notes += save_night(night.nr, night.cluster, record)
+    if "verify" not in night.night.parts:
         untested = [finding for finding in state.findings if skipped and finding.code == backups.TEST_CODE]
         state = state.model_copy(update={"findings": untested})
     return merge_reports(reports, state, notes)
@@ -190,7 +203,7 @@ def _verify(
         Command(
             command.name,
             inputs=(record,),
-            hosts="with running former",
+            hosts=_VERIFIED_HOSTS,
             reads=(compare_snapshots,) if compares else (),
             checks=command.checks,
             describes_backups=not _has_done(done, TEST_RESTORE_STEP.action),

@@ -15,6 +15,7 @@ from nornir_etcd.engine.isolation import isolated_nornir
 from nornir_etcd.exceptions import BackupDamaged, BackupError, BackupNotTested, NornirEtcdError
 from nornir_etcd.model.backup_manifest import BackupManifest
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.report.model import ClusterReport, Outcome, StepStatus
 from nornir_etcd.report.parts import TEST_RESTORE_STEP
@@ -38,10 +39,12 @@ def run_nightly_test_restore(
     try:
         manifest = _testable_manifest(cluster, backup_name)
         names = {cluster.members[0].settings.etcd_rehearsal_host, *(member.name for member in cluster.members)}
-        hosts = [inventory.hosts[name] for name in names if name and name in inventory.hosts]
+        connected = run.shared.nr.inventory.hosts if run.shared else {}
+        hosts = [connected.get(name, inventory.hosts[name]) for name in names if name and name in inventory.hosts]
         with _ONE_AT_A_TIME, isolated_nornir(nr, hosts) as limited:
             announce("step-started", step=TEST_RESTORE_STEP.id)
-            test_result = run_test_restore(limited, cluster, manifest)
+            observation = run.shared.latest(Fact.NONE) if run.shared else None
+            test_result = run_test_restore(limited, cluster, manifest, observation=observation)
             notes = [f"{cluster.name}: {manifest.backup.id}: {describe_test_restore(manifest, test_result)}"]
     except BackupNotTested as obstacle:  # Nothing is wrong with the cluster, so the other parts still run.
         announce("step-finished", step=TEST_RESTORE_STEP.id, status=StepStatus.SKIPPED.value)
