@@ -47,7 +47,7 @@ class ClusterFacts:
     night: NightRecord | None = None  # the last run of `nightly`; None if none is known
     running: RunningChange | None = None  # the change that another run is making now, if that was read
     uneditable: Mapping[str, Fault] = field(default_factory=dict)  # why deploy cannot edit a definition, by host name
-    left_out: Collection[str] = ()  # codes of the checks that do not run, because the hosts were not read
+    left_out: Collection[str] = ()  # codes of the checks that do not run, because their facts were not read
     is_maintained: bool = False  # whether this run has just done all the maintenance that it can
     has_selection: bool = False  # whether the user has named the checks to run
     encryption: EncryptionState | None = None  # None if it was not read, or no API server on the hosts uses the cluster

@@ -1,7 +1,7 @@
 """Runs a command on all selected clusters, and combines their reports."""
 
 import secrets
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from datetime import UTC, datetime
@@ -10,6 +10,7 @@ from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
 from nornir_etcd.checks import KINDS, VERIFY_KINDS, waivers
+from nornir_etcd.checks.kinds import Kind
 from nornir_etcd.checks.selection import Selection, select
 from nornir_etcd.engine.backup_ages import StorePool
 from nornir_etcd.engine.checks_list import added_kinds
@@ -71,7 +72,7 @@ def _run_clusters(command: Command, nr: Nornir, options: RunOptions, interruptio
     started = datetime.now(tz=UTC)
     fleet = options.fleet
     users_kinds = added_kinds()
-    selection = selection_for(options)
+    selection = selection_for(options, users_kinds)
     inventory = whole_inventory(nr)
     clusters, warnings = clusters_in(inventory, options.overrides)
     members = {member.name for cluster in clusters for member in cluster.hosts}
@@ -146,14 +147,14 @@ def _run_clusters(command: Command, nr: Nornir, options: RunOptions, interruptio
     return report
 
 
-def selection_for(options: RunOptions) -> Selection:
+def selection_for(options: RunOptions, users_kinds: Iterable[Kind]) -> Selection:
     """Return the selection of findings that the options `check`, `skip`, `min_severity` and `ssh` ask for.
 
     Raises:
         InventoryError: a pattern matches no check.
     """
     check, skip, min_severity = options.findings
-    kinds = (*VERIFY_KINDS, *added_kinds())
+    kinds = (*VERIFY_KINDS, *users_kinds)
     return select(kinds, check=_as_list(check), skip=_as_list(skip), min_severity=min_severity, ssh=options.ssh)
 
 

@@ -126,13 +126,16 @@ def _read_backups_if_empty(situation: Situation) -> Situation:
 
 
 def _final_findings(command: Command, situation: Situation) -> Generator[Stop, None, list[Finding]]:
+    kinds = [kind for check in command.checks for kind in check.kinds]
+    # The facts for the other checks were not read.
+    unselected = frozenset(kind.code for kind in kinds if not situation.run.selection.selects(kind.code))
+    evidence = replace(situation.evidence, left_out=unselected) if unselected else situation.evidence
     findings: list[Finding] = []
     for index, check in enumerate(command.checks):
         yield Stop(command.checks[index:])
-        findings += check(situation.evidence)
+        findings += check(evidence)
     if situation.run.selection.check:
-        kinds = [kind for check in command.checks for kind in check.kinds]
-        findings += unchecked_findings(findings, kinds, situation.evidence)
+        findings += unchecked_findings(findings, kinds, evidence)
     situation.announce("verified")
     return findings
 
@@ -140,8 +143,7 @@ def _final_findings(command: Command, situation: Situation) -> Generator[Stop, N
 def _read_running_change(command: Command, situation: Situation, findings: list[Finding]) -> RunningChange | None:
     """Read which members another run is restarting, if a verification has found problems that this may explain."""
     is_verification = command.plans is None and restarting.check in command.checks
-    selected = (finding for finding in findings if situation.run.selection.selects(finding.code))
-    if is_verification and any(map(restarting.may_explain, selected)):
+    if is_verification and any(map(restarting.may_explain, findings)):
         return observe_running_change(situation.nr, situation.state)
     return None
 

@@ -59,7 +59,7 @@ class Fact(Flag):
     HOST = GATE | PACKAGES
     """All that the script on a host shows about the host."""
     DEEP = HANDSHAKES | LOGS | AUTH | METRICS | HASHES
-    """What a planner needs besides, if it judges the members' data or releases."""
+    """What makes an observation deep. A planner needs it if it judges the members' data or releases."""
     ONLY_READING = EXPOSURE | LATENCY
     """What only a command without a planner reads. After a change, the latency would only show a member's start."""
     ALL = HOST | DEEP | ONLY_READING

@@ -107,13 +107,13 @@ def test_a_filtered_nornir_never_makes_a_cluster_of_one(workspace: Workspace) ->
     assert [member.name for member in report.clusters[0].members] == ["node-1", "node-2", "node-3"]
 
 
-def test_deploy_leaves_no_connection_and_no_failed_host_behind(workspace: Workspace) -> None:
+def test_deploy_leaves_only_its_ssh_sessions_and_no_failed_host_behind(workspace: Workspace) -> None:
     nr = nornir(workspace)
     nr.data.failed_hosts.add("node-1")  # what an earlier task of the user's left
     report = deploy(nr)
     assert report.exit_code == 0
     assert nr.data.failed_hosts == {"node-1"}
-    assert all(not host.connections for host in nr.inventory.hosts.values())
+    assert all(list(host.connections) == ["etcd_ssh"] for host in nr.inventory.hosts.values())
 
 
 def test_one_ssh_session_serves_a_whole_run(workspace: Workspace) -> None:

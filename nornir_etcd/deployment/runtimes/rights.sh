@@ -4,7 +4,7 @@
 # ids_of PID: prints the real user and group of a process, as chown takes them.
 ids_of() { awk '$1 == "Uid:" { printf "%s:", $2 } $1 == "Gid:" { print $2 }' "/proc/$1/status"; }
 # start_of PID: prints the start time of a process in ticks since boot, which shows whether its ID has been reused.
-start_of() { sed -n '$s/.*) //p' "/proc/$1/stat" | cut -d ' ' -f 20; }
+start_of() { sed -nE '$s/.*\) ([^ ]+ ){19}([^ ]+).*/\2/p' "/proc/$1/stat"; }
 # has_setpriv: whether the host has a setpriv that can change the user. That of busybox cannot.
 has_setpriv() { setpriv --help 2>&1 | grep -q reuid; }
 

@@ -1,9 +1,9 @@
 # shellcheck shell=sh
 # Shows the settings of a running etcd: its arguments, environment and configuration file. It needs identity.sh.
 
-# variables_of PID: prints the process's ETCD_ variables. It omits passwords, which scripts keep there for etcd's
-# clients, and empty variables, which etcd ignores.
-variables_of() { tr '\000' '\n' <"/proc/$1/environ" | sed -nE '/^[^=]*(PASS|SECRET)/d; /^ETCD_[^=]*=./p'; }
+# variables_of PID [PREFIX]: prints the process's ETCD_ variables. It omits passwords, which scripts keep there for
+# etcd's clients, and empty variables, which etcd ignores.
+variables_of() { tr '\000' '\n' <"/proc/$1/environ" | sed -nE "/^[^=]*(PASS|SECRET)/d; s/^ETCD_[^=]*=./${2-}&/p"; }
 # config_path PID: prints the path of --config-file, as the process sees it.
 config_path() {
     cat "/proc/$1/environ" "/proc/$1/cmdline" | tr '\000' '\n' |
@@ -27,15 +27,17 @@ show_process() {
     readlink "/proc/$1/exe" | sed 's,.*/,,; s/^/program /'
     shares "$1" net || echo 'network own'
     readlink "/proc/$1/cwd" | sed 's/^/directory /'
-    given=$(tr '\000' '\n' <"/proc/$1/cmdline" | awk '{ print "word " $0 }'; variables_of "$1" | awk '{ print "variable " $0 }')
+    given=$(tr '\000' '\n' <"/proc/$1/cmdline" | awk '{ print "word " $0 }'; variables_of "$1" 'variable ')
     printf '%s\n' "$given"
     case $given in *-config-file* | *ETCD_CONFIG_FILE*) "$2" "$1" | awk '{ print "config " $0 }' ;; esac
 }
-# show_members PID...: prints the settings and the mounts of members.
+# show_members WITH_MOUNTS PID...: prints the settings of members and, unless WITH_MOUNTS is empty, their mounts.
 show_members() {
+    with_mounts=$1
+    shift
     for each; do
         show_process "$each" member_config
-        mounts_of "$each"
+        [ -z "$with_mounts" ] || mounts_of "$each"
     done 2>/dev/null
     return 0
 }

@@ -17,7 +17,7 @@
 
 # paths_in DIRECTORY: prints every word on stdin that may be a path. The controller picks the relevant ones.
 paths_in() {
-    awk -v directory="$1" '/^(config )?[ \t]*[#;]/ { next }
+    awk -v directory="$1" '/^(config )?[ \t]*[#;]|^(own|host) [0-9]/ { next }
         {
             gsub(/[a-z]+:\/\/[^ ,]*|["\047\r]/, "")
             value = $0
@@ -105,7 +105,7 @@ read_start() (
     read -r nonlocal </proc/sys/net/ipv4/ip_nonlocal_bind && echo "nonlocal $nonlocal"
     has_host_files "$pid" || echo 'contained yes'
     ! has_other_database "$pid" "$guard/snap/db" || echo "unlocked $guard/snap/db"
-    process=$(printf '%s\n' "$1" | grep -vE '^(own|host) '
+    process=$(printf '%s\n' "$1"
         list_links "/proc/$pid/exe" "/proc/$pid/fd/" | sed -nE 's/.*\/exe -> /runs /p; s/.* -> (.*\.wal( \(deleted\))?)$/wal \1/p')
     rows=
     if [ -n "$is_service" ] || [ -f "$unit" ]; then

@@ -165,7 +165,7 @@ read_member() {
     on_ports_pids=$([ -z "$on_ports" ] || repeat 0 "$on_ports" | holders)
     members=$([ -z "$on_ports" ] && [ "$ports_code" = 0 ] || member_pids 2>/dev/null)
     settings=
-    if [ -n "$processes" ] || needs start || needs exposure; then settings=$(show_members $members); fi
+    if [ -n "$processes" ] || needs start || needs exposure; then settings=$(show_members "$processes" $members); fi
     [ -z "$processes" ] && ! needs exposure || part processes repeat 0 "$settings"
     ! needs exposure || for pid in $members; do part "sockets:$pid" sockets_of "$pid" "$listening"; done
     # The running binary of a service is usually a copy of one of its images, so one checksum serves for both.

@@ -9,6 +9,7 @@ from nornir.core.inventory import Hosts, Inventory
 
 from nornir_etcd.engine.all_clusters import selection_for
 from nornir_etcd.engine.changes import STOPPED_NOTE
+from nornir_etcd.engine.checks_list import added_kinds
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.context import RunContext, never_interrupted
 from nornir_etcd.engine.inventory import clusters_in, host_names
@@ -60,7 +61,7 @@ def bind_command(
         options=options,
         scope=frozenset(host_names(options.hosts)) if has_hosts and options.hosts is not None else run.scope,
         dry_run=run.dry_run or bool(command.implies.get("dry_run")),
-        selection=selection_for(options),
+        selection=selection_for(options, added_kinds()),
     )
     if command.surveys:
         clusters = run.clusters or clusters_in(session.whole_inventory, options.overrides)[0]
