@@ -36,7 +36,7 @@ def targets_of(node: Node) -> dict[int, ExposureTarget]:
     assert node.process is not None
     functions = f"{listeners.shell_functions()}\n{load_scripts(processes.FUNCTIONS, targets.FUNCTIONS)}"
     pid = node.process.pid
-    script = f'{functions}\nsockets_of {pid} "$(listening_sockets)"\nshow_members "" {pid}'
+    script = f'{functions}\nsockets_of {pid} "$(listening_sockets)"\nshow_members {pid}'
     done = subprocess.run(["/bin/sh"], input=script, capture_output=True, text=True, check=True, timeout=60)
     (process,) = processes.parse_processes(done.stdout)
     return {target.number: target for target in targets.parse_targets(done.stdout, process)}

@@ -4,7 +4,7 @@ import gc
 
 import pytest
 
-from nornir_etcd import certs_status, nightly, verify
+from nornir_etcd import Severity, certs_status, nightly, verify
 from nornir_etcd.checks import VERIFY_KINDS
 from nornir_etcd.engine import isolation
 from nornir_etcd.observe.host import observe_host
@@ -55,11 +55,11 @@ def test_each_check_finds_the_same_with_its_own_facts_as_in_a_full_verification(
         workspace.await_stop("node-2")
     with workspace.nornir() as nr:
         complete = verify(nr, check="*")
-        assert bool(complete.count("critical")) == (fault != "none")
+        assert bool(complete.count(Severity.CRITICAL)) == (fault != "none")
         for needs in {kind.needs for kind in VERIFY_KINDS}:
-            # With `tls.open.*`, `tls.missing` leaves an open port to those checks. This cluster has none.
             codes = [kind.code for kind in VERIFY_KINDS if kind.needs == needs]
-            assert verdicts(verify(nr, check=codes), codes) == verdicts(complete, codes), needs
+            steady = set(codes) - {"member.round_trip"}  # etcd measures this some time after its start.
+            assert verdicts(verify(nr, check=codes), steady) == verdicts(complete, steady), needs
 
 
 def test_a_narrow_command_leaves_the_images_alone_unless_a_member_is_down(workspace):

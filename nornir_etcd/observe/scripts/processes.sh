@@ -31,13 +31,11 @@ show_process() {
     printf '%s\n' "$given"
     case $given in *-config-file* | *ETCD_CONFIG_FILE*) "$2" "$1" | awk '{ print "config " $0 }' ;; esac
 }
-# show_members WITH_MOUNTS PID...: prints the settings of members and, unless WITH_MOUNTS is empty, their mounts.
+# show_members PID...: prints the settings and the mounts of members.
 show_members() {
-    with_mounts=$1
-    shift
     for each; do
         show_process "$each" member_config
-        [ -z "$with_mounts" ] || mounts_of "$each"
+        mounts_of "$each"
     done 2>/dev/null
     return 0
 }

@@ -93,7 +93,7 @@ show_access() (
 has_other_database() { ! writes_to "$@" && grep -qE "^[0-9]+: FLOCK .* WRITE +$1 " /proc/locks && ! writes_to "$@"; }
 
 # read_start SETTINGS PID...: prints nothing unless exactly one process is known to be the member. SETTINGS is what
-# `show_members` has printed for it.
+# `show_process` has printed for it.
 # shellcheck disable=SC2046,SC2086 # lists of paths, one in each line
 read_start() (
     [ $# = 2 ] || exit 0

@@ -6,6 +6,7 @@
 : "${address?}" "${unit?}" "${user?}" "${removed?}" "${replaced?}" "${processes?}" "${facts?}"
 : "${is_unlisted?}" "${keys?}" "${follows_links?}" "${is_service?}"
 
+# shellcheck disable=SC2034 # the other files read it
 newline='
 '
 exec 3>&1
@@ -156,7 +157,7 @@ read_data() {
     part former former
     part owned owned
 }
-# read_member: also sets `members` to the IDs of the member's processes, and `settings` to what `show_members` prints.
+# read_member: also sets `members` to the IDs of the member's processes, and `settings` to their settings.
 # shellcheck disable=SC2086 # IDs, one argument each
 read_member() {
     listening=$(listening_sockets)
@@ -165,8 +166,12 @@ read_member() {
     on_ports_pids=$([ -z "$on_ports" ] || repeat 0 "$on_ports" | holders)
     members=$([ -z "$on_ports" ] && [ "$ports_code" = 0 ] || member_pids 2>/dev/null)
     settings=
-    if [ -n "$processes" ] || needs start || needs exposure; then settings=$(show_members "$processes" $members); fi
-    [ -z "$processes" ] && ! needs exposure || part processes repeat 0 "$settings"
+    if [ -n "$processes" ]; then
+        settings=$(show_members $members)
+    elif needs start || needs exposure; then
+        settings=$(for pid in $members; do show_process "$pid" member_config; done 2>/dev/null)
+    fi
+    part processes repeat 0 "$settings"
     ! needs exposure || for pid in $members; do part "sockets:$pid" sockets_of "$pid" "$listening"; done
     # The running binary of a service is usually a copy of one of its images, so one checksum serves for both.
     hashed_binary=/proc/$members/exe
