@@ -324,7 +324,8 @@ class ClusterObservation:
     taken_at: float  # seconds since the epoch, controller's clock
     hosts: dict[str, HostObservation]
     endpoints: dict[str, EndpointObservation]  # by host name
-    facts: Fact = Fact.ALL  # what was asked for; a host or a member may still have failed to show it
+    # What was asked for. A host or a member may still have failed to show it.
+    facts: Fact = field(default=Fact.ALL, kw_only=True)
     # Live members that are not in the inventory, by ID; only read if the run is about membership.
     unlisted: dict[int, EndpointObservation] = field(default_factory=dict)
     # The log of an etcd that has data but does not run, by host name; only read to find damaged data.

@@ -140,7 +140,7 @@ def _observe_once(  # noqa: PLR0913 - as `observe`
             endpoints = add_hashes(query_deeper(endpoints))
     replacing = [name for name, host in hosts.items() if not isinstance(host.data, Unknown) and host.data.is_replacing]
     new_writes = run_on_hosts(nr, read_new_writes, hosts=replacing, cluster=cluster)
-    return ClusterObservation(time.time(), hosts, endpoints, facts, new_writes=new_writes)
+    return ClusterObservation(time.time(), hosts, endpoints, facts=facts, new_writes=new_writes)
 
 
 def _forget_last_observation(nr: Nornir) -> None:
