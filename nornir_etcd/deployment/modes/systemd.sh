@@ -82,6 +82,8 @@ persist_links() { persist /etc/systemd/system /etc/systemd/system/*.wants; }
 # start DATA: starts or restarts the service with its current files. First it makes the service's user the owner of
 # everything in DATA, because root may have written there.
 start() {
+    # `enable` reads the files itself, so one reload serves both it and the start.
+    attempt "$unit" systemctl --quiet enable --no-reload "$unit"
     attempt "$unit" systemctl daemon-reload
     user=$(systemctl show --property=User --value "$unit")
     if [ -n "$user" ] && [ -n "$(find "$1" ! -user "$user" 2>/dev/null | head -n 1)" ]; then
@@ -89,7 +91,6 @@ start() {
         attempt "$1" chown -hR "$user:" "$1"
         persist "$1"
     fi
-    attempt "$unit" systemctl --quiet enable "$unit"
     persist_links
     systemctl reset-failed "$unit" 2>/dev/null
     attempt "$unit" systemctl --no-block restart "$unit"
