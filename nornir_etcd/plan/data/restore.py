@@ -318,6 +318,8 @@ def _host_refusals(member: MemberState) -> Iterator[Refusal]:
     yield from filter(None, [runtime_refusal(member)])
     if isinstance(apiserver, Unknown):
         yield Refusal("apiserver.unknown", member.name, f"it is unknown whether an API server runs: {apiserver.reason}")
+    elif apiserver is not None and apiserver.manifest is None and member.host.has(member.paths.apiserver_stopped):
+        return  # An interrupted run has moved its manifest away, and the kubelet is still stopping it.
     elif apiserver is not None and (apiserver.manifest is None or isinstance(apiserver.manifest, Unknown)):
         why = apiserver.manifest.reason if apiserver.manifest else f"it is not at {member.paths.apiserver_manifest}"
         yield Refusal(

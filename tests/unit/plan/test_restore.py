@@ -177,6 +177,18 @@ def test_a_restore_that_is_killed_after_any_step_is_completed_with_the_same_toke
     assert (as_lines(deployed_again.refusals), deployed_again.steps) == ((), ())
 
 
+def test_a_restore_continues_while_the_kubelet_is_still_stopping_an_api_server() -> None:
+    world = running()
+    restoration, found = planned(world)
+    for step in takewhile(lambda step: step.action is not Action.STOP_MEMBER, found.steps):
+        carry_out(world, step, restoration.token)
+    world[2].apiserver = ApiServerState(None, ())
+    _, rest = planned(world)
+    assert not rest.refusals
+    assert [(step.host, step.action) for step in rest.waves[0]] == [("master-2", Action.STOP_APISERVER)]
+    assert sum(step.action is Action.START_APISERVER for step in rest.steps) == 3
+
+
 @pytest.mark.parametrize("later", [1, 4])
 def test_what_clients_have_written_since_is_not_replaced_by_former_data(later: int) -> None:
     """Only steps that cannot put the former data back are left, once an API server has started or data was kept."""
