@@ -102,6 +102,12 @@ def undelete(plane: Plane) -> None:
     assert output_faults(run, before) == []
 
 
+def controllers(plane: Plane) -> set[str]:
+    """Return the running containers of all controller managers and schedulers, even of those that do not lead."""
+    names = ("kube-controller-manager", "kube-scheduler")
+    return {container for name in names for container in plane.containers(name).values() if container}
+
+
 def restore(plane: Plane) -> None:
     writer = plane.writer
     plane.kubectl("create secret generic deleted --from-literal=password=kept")
@@ -113,11 +119,13 @@ def restore(plane: Plane) -> None:
     plane.kubectl("delete secret deleted")
     writer.wait()
     too_late = writer.between(saved_at, time.time())
+    caches = controllers(plane)
     with plane.step("restore"):
         plane.run("restore", "--confirm", "etcd")
     restored_at = time.time()
     with plane.step("a new Pod"):
         assert plane.deploy_pod("after-the-restore") in HOSTS
+    assert caches.isdisjoint(controllers(plane))
     since = writer.between(restored_at, time.time())
     for names in writer.stored().values():
         assert {write.name for write in (*saved, *since)} <= names

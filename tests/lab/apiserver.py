@@ -26,6 +26,7 @@ MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 FOLDER = "/etc/kubernetes/stand-in"  # goes with a wipe
 PKI = "/etc/kubernetes/pki"
 OWN = "https://127.0.0.1:2379"  # the host's own member
+FOREVER = 3600  # for `lingers`: the grace period is then as long, so only a kill ends it within a test
 ALIVE = 2.0  # seconds; a write is due every 0.2
 
 _LINE = re.compile(r"(\S+) stderr F (.*)")
@@ -82,7 +83,7 @@ def place(  # noqa: PLR0913 - what its manifest says
         **(more_flags or {}),
     }
     staged = folder / "manifest"
-    staged.write_text(yaml.safe_dump(_pod(address, flags, pki), sort_keys=False))
+    staged.write_text(yaml.safe_dump(_pod(address, flags, pki, FOREVER if lingers == FOREVER else 30), sort_keys=False))
     staged.chmod(0o600)
     staged.replace(root / MANIFEST[1:])
 
@@ -92,7 +93,7 @@ def remove(lab: Lab, node: str) -> None:
     (lab.root(node) / MANIFEST[1:]).unlink(missing_ok=True)
 
 
-def _pod(address: str, flags: dict[str, str], pki: str) -> dict[str, object]:
+def _pod(address: str, flags: dict[str, str], pki: str, grace: int) -> dict[str, object]:
     """Give the manifest as `kubeadm init` writes it, as far as the lab's kubelet and the stand-in have use for it."""
     python = {Path(prefix).resolve() for prefix in ("/usr", "/lib", "/lib64", sys.base_prefix, sys.prefix)}
     mounts = {str(path): str(path) for path in python if not any(path.is_relative_to(it) for it in python - {path})}
@@ -125,6 +126,7 @@ def _pod(address: str, flags: dict[str, str], pki: str) -> dict[str, object]:
             ],
             "hostNetwork": True,
             "priorityClassName": "system-node-critical",
+            "terminationGracePeriodSeconds": grace,
             "volumes": volumes,
         },
     }

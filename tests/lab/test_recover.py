@@ -43,7 +43,7 @@ def leader(workspace: Workspace) -> str:
 
 def test_a_lost_quorum_is_rebuilt_and_no_acknowledged_write_is_missing(workspace: Workspace, tmp_path: Path) -> None:
     for node in NODES:
-        apiserver.place(workspace.lab, node)  # each has only the member on its own host
+        apiserver.place(workspace.lab, node, lingers=apiserver.FOREVER)  # each has only the member on its own host
     survivor = leader(workspace)
     client = tuple(workspace.directory / f"certs/example/{name}.pem" for name in ("ca", "client", "client-key"))
     endpoints = [f"https://{node.address}:2379" for node in workspace.lab.nodes]

@@ -112,7 +112,7 @@ def test_all_members_get_the_backup_while_clients_are_stopped_and_revisions_only
     manifest = BackupManifest.from_bytes(back_up(workspace).read_bytes(), "")
     client.put("after")
     lab.run(NODE, PLACE)
-    apiserver.place(lab, NODE, **FILES)
+    apiserver.place(lab, NODE, lingers=apiserver.FOREVER, **FILES)
     wait_for(lambda: apiserver.counter(lab, NODE) >= 5, "5 writes")
 
     refused = workspace.run("restore")
@@ -222,6 +222,23 @@ def test_a_restore_that_fails_puts_the_former_state_back(workspace: Workspace, c
     assert client.has("after")
     assert workspace.lab.run(NODE, f"cat {MANIFEST}").stdout == before
     assert workspace.deploy("--dry-run").cluster["outcome"] == "unchanged"
+
+
+def test_an_api_server_is_not_killed_if_no_kubelet_could_start_it_again(workspace: Workspace) -> None:
+    lab = workspace.lab
+    back_up(workspace)
+    apiserver.place(lab, NODE)
+    wait_for(lambda: apiserver.alive(lab, NODE), "a write")
+    lab.run(NODE, "pkill -STOP -x kubelet")
+    try:
+        run = workspace.run("restore", "--confirm", "example", "--set=etcd_start_timeout=3")
+    finally:
+        lab.run(NODE, "pkill -CONT -x kubelet")
+    assert actions(run, "failed") == ["stop-apiserver"], run.out
+    assert (lab.root(NODE) / apiserver.MANIFEST[1:]).exists()
+    written = apiserver.counter(lab, NODE)
+    wait_for(lambda: apiserver.counter(lab, NODE) > written, "another write")
+    assert apiserver.restarts(lab, NODE) == 0
 
 
 def test_the_keys_that_the_data_needs_are_named_beforehand(workspace: Workspace, client: Client) -> None:

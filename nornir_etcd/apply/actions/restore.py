@@ -124,7 +124,7 @@ def _restore_data(task: Task, work: StepWork) -> Result:
 )
 def _stop_apiserver(task: Task, work: StepWork) -> Result:
     """Stop the host's API server."""
-    return restore.stop_apiserver(task, work.cluster)
+    return restore.stop_apiserver(task, cluster_state(work.cluster, work.observation))
 
 
 @carries_out(

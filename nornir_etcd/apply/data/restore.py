@@ -7,6 +7,7 @@ import time
 
 from nornir.core.task import Result, Task
 
+from nornir_etcd.apply.apiserver.end import kill_stopping_apiserver
 from nornir_etcd.apply.apiserver.pod import await_ready, read_pod
 from nornir_etcd.apply.data.offline import cleanup_script
 from nornir_etcd.apply.deployment.await_member import await_stop, stop_remedy
@@ -25,7 +26,10 @@ from nornir_etcd.model import apiserver
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.paths import REMOVED_INFIX, REPLACED_INFIX, RESTORED_INFIX, Layout, layout
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.observe.apiserver import WITHOUT_CACHES
+from nornir_etcd.plan.apiserver.reliance import apiserver_on
+from nornir_etcd.plan.data.exchange import has_serving_member
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.ssh.deadline import UNTIL_STALLED
 from nornir_etcd.ssh.result import last_lines
@@ -36,10 +40,14 @@ COUNT_TIMEOUT_SECONDS = 60.0
 """Seconds for a member to count its keys, in addition to the time for the size of its database."""
 
 
-def stop_apiserver(task: Task, cluster: Cluster) -> Result:
+def stop_apiserver(task: Task, state: ClusterState) -> Result:
     """Stop the host's API server by moving its manifest from the kubelet's folder to the parent folder."""
-    member, paths = _member_and_paths(task, cluster)
+    member = state.member(task.host.name)
+    paths = member.paths
     result = _run_functions(task, member, shell_call("take_out", paths.apiserver_manifest, paths.apiserver_stopped))
+    server = apiserver_on(member)
+    if isinstance(server, apiserver.ApiServer) and server.port:
+        kill_stopping_apiserver(task, member, server.port, has_etcd=has_serving_member(state, member.name))
     _require_stop(task, member, apiserver.CONTAINER)
     return result
 

@@ -16,6 +16,7 @@ from nornir_etcd.model.paths import REMOVED_INFIX
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.apiserver.reliance import apiservers_failing_without, serving_hosts
 from nornir_etcd.plan.data import progress
 from nornir_etcd.plan.step import Step, Waves, steps
 from nornir_etcd.unknown import Unknown
@@ -93,6 +94,13 @@ def stop_cluster_waves(state: ClusterState, change: str, reason: str) -> Waves:
         steps(clients, Action.STOP_APISERVER, f"to prevent writes during {change}"),
         steps([host for host in hosts if progress.may_run(host)], Action.STOP_MEMBER, reason),
     )
+
+
+def has_serving_member(state: ClusterState, host: str) -> bool:
+    """Whether the API server on a host may have an endpoint whose member serves."""
+    serving = serving_hosts(state)
+    others = {member.name for member in state.hosts} - serving
+    return bool(serving) and host not in apiservers_failing_without(state, others)
 
 
 def settle_steps(state: ClusterState) -> tuple[Step, ...]:

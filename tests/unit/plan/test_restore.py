@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from nornir_etcd.model.apiserver import parse_apiserver
 from nornir_etcd.model.backup_manifest import BackedUpMember
 from nornir_etcd.model.ids import bootstrap_ids
 from nornir_etcd.model.member_state import MemberState
@@ -15,7 +16,7 @@ from nornir_etcd.model.observation import ApiServerState, DataDirectory, FileSta
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.data.exchange import ACTIONS_WITH_ROLLBACK
+from nornir_etcd.plan.data.exchange import ACTIONS_WITH_ROLLBACK, has_serving_member
 from nornir_etcd.plan.data.progress import backup_being_restored, interrupted_hosts
 from nornir_etcd.plan.data.restoration import REVISION_BUMP, RestoreTarget
 from nornir_etcd.plan.data.restore_transfer import space_refusals
@@ -187,6 +188,28 @@ def test_a_restore_continues_while_the_kubelet_is_still_stopping_an_api_server()
     assert not rest.refusals
     assert [(step.host, step.action) for step in rest.waves[0]] == [("master-2", Action.STOP_APISERVER)]
     assert sum(step.action is Action.START_APISERVER for step in rest.steps) == 3
+
+
+@pytest.mark.parametrize(
+    ("servers", "down", "expected"),
+    [
+        ("https://127.0.0.1:2379", (), True),
+        ("https://127.0.0.1:2379", (2,), True),
+        ("https://127.0.0.1:2379", (1,), False),
+        ("https://balancer.example.org:2379", (1,), True),
+        ("https://balancer.example.org:2379", (1, 2, 3), False),
+    ],
+)
+def test_an_api_server_only_lacks_etcd_if_none_of_its_endpoints_can_serve(
+    servers: str, down: tuple[int, ...], *, expected: bool
+) -> None:
+    world = running()
+    command = f"[kube-apiserver, '--etcd-servers={servers}']"
+    manifest = f"kind: Pod\nspec: {{containers: [{{name: kube-apiserver, command: {command}}}]}}"
+    world[1].apiserver = ApiServerState(parse_apiserver(manifest), ())
+    for number in down:
+        world[number].up = False
+    assert has_serving_member(world.state, "master-1") is expected
 
 
 @pytest.mark.parametrize("later", [1, 4])
