@@ -3,6 +3,7 @@
 import time
 from collections.abc import Callable
 from dataclasses import replace
+from itertools import takewhile
 
 from nornir.core.task import Result, Task
 
@@ -25,6 +26,7 @@ from nornir_etcd.model.state import cluster_state, initial_cluster
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.backup import BackupOptions
+from nornir_etcd.plan.data.disks import Recovery
 from nornir_etcd.plan.data.exchange import UnmovedHosts
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.signers.store import store_of
@@ -35,6 +37,18 @@ LEADER_STOP_DELAY_SECONDS = 1.0
 A stopping leader hands over to a follower that is still connected. If that one is stopping too, the leader waits for
 etcd's request timeout, 7 s by default (TransferLeadership in server/etcdserver/server.go).
 """
+START_GAP_SECONDS = 0.5
+"""Seconds between the starts of two members. This only saves time too.
+
+A starting member opens its peer port, but serves it only after it has asked its peers for their hashes. Two members
+that start together so wait for each other, for the same 7 s (InitialCheck in server/etcdserver/corrupt.go).
+"""
+
+
+def _stagger_start(task: Task, work: StepWork) -> None:
+    """Wait for `START_GAP_SECONDS` for each member that comes before the host's."""
+    earlier = takewhile(lambda member: member.name != task.host.name, work.cluster.members)
+    time.sleep(START_GAP_SECONDS * len(list(earlier)))
 
 
 @carries_out(
@@ -170,6 +184,8 @@ def _start_restored_member(task: Task, work: StepWork) -> Result:
     host = observe_host(task, work.cluster).result
     observation = replace(work.observation, hosts={**work.observation.hosts, host.host: host})
     member = MemberState.of(cluster.member(task.host.name), host)
+    if work.desired.find(Recovery) is None:  # A recovery starts only one member.
+        _stagger_start(task, work)
     if not member.paths.foreign or not member.host.has(member.paths.stopped):
         started = start_member(task, work._replace(observation=observation))
     else:
@@ -296,4 +312,5 @@ def _return_data(task: Task, work: StepWork) -> Result:
 )
 def _put_back(task: Task, work: StepWork) -> Result:
     """Start the member and the API server that a restore or recovery has stopped, as they were."""
+    _stagger_start(task, work)
     return restore.put_back(task, work.cluster)
