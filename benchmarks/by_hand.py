@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from benchmarks.cost import run
 from benchmarks.figures import Cost
-from benchmarks.floor import PKI, ssh_everywhere
+from benchmarks.floor import etcdctl_for, ssh_everywhere
 from benchmarks.services import MOVE_AND_START, RESTORED, STOP
 from nornir_etcd.plan.data.restoration import REVISION_BUMP
 
@@ -25,11 +25,8 @@ class ByHand:
 
     def save(self) -> Cost:
         """Save the snapshot on the controller."""
-        node = self.cluster.lab.nodes[0]
-        pki = f"{node.root()}{PKI}"
-        etcdctl = [f"{self.cluster.programs}/etcdctl", f"--endpoints=https://{node.address}:2379"]
-        etcdctl += [f"--cacert={pki}/ca.pem", f"--cert={pki}/etcd.pem", f"--key={pki}/etcd-key.pem"]
-        return run([*etcdctl, "snapshot", "save", self.snapshot], self.cluster.directory, own_memory=True)
+        etcdctl = etcdctl_for(self.cluster.lab.nodes[0], self.cluster.programs)
+        return run([*etcdctl, "snapshot", "save", self.snapshot], self.cluster.directory)
 
     def restore(self) -> Cost:
         """Send and restore the snapshot, stop all members, exchange their data, and wait until all are healthy."""

@@ -114,6 +114,13 @@ class Floor:
         return done.stdout
 
 
+def etcdctl_for(node: Node, programs: Path) -> list[str]:
+    """Return the command with which the controller asks a host's member, with that host's certificate."""
+    pki = f"{node.root()}{PKI}"
+    files = [f"--cacert={pki}/ca.pem", f"--cert={pki}/etcd.pem", f"--key={pki}/etcd-key.pem"]
+    return [f"{programs}/etcdctl", f"--endpoints=https://{node.address}:2379", *files]
+
+
 def ssh_everywhere(lab: Lab, command: Callable[[Node], str], stdin: Path = Path(os.devnull)) -> Cost:
     """Log in to all hosts at once, and run each host's command with a file as its input.
 

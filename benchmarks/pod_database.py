@@ -21,6 +21,8 @@ from tests.contract.etcd_cluster import EtcdCluster
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from etcd3 import MultiEndpointEtcd3Client
+
 PREFIX = "/registry/pods/"
 BYTES_PER_KEY = 8540
 """What a key takes in the database, including the unused ends of pages."""
@@ -34,7 +36,7 @@ _TOGETHER = 64
 """The number of puts in one transaction. etcd keeps the last 5,000 transactions in memory."""
 
 
-def create(path: Path, size: int, etcd: Path) -> None:
+def create(path: Path, size: int, etcd: Path, seed: int = 1) -> None:
     """Write a database of about `size` bytes with this etcd. Unlike a snapshot, it does not end with a hash."""
     # Frequent snapshots let etcd delete its WAL, which would double the space.
     flags = (f"--quota-backend-bytes={2 * size + 2**30}", "--unsafe-no-fsync", "--snapshot-count=500", "--max-wals=1")
@@ -44,11 +46,16 @@ def create(path: Path, size: int, etcd: Path) -> None:
         node.binary = etcd
         with cluster, closing(cluster.open(node)) as plugin:
             cluster.wait_healthy()
-            puts = islice(pods(), key_count(size))
-            while batch := list(islice(puts, _TOGETHER)):
-                call_etcd(plugin.connection, "KV/Txn", SECONDS, success=[{"request_put": put} for put in batch])
+            fill(plugin.connection, size, seed)
             node.stop()
         next(Path(folder).glob("*/member/snap/db")).rename(path)
+
+
+def fill(client: MultiEndpointEtcd3Client, size: int, seed: int) -> None:
+    """Write the keys for a database of about `size` bytes."""
+    puts = islice(pods(seed), key_count(size))
+    while batch := list(islice(puts, _TOGETHER)):
+        call_etcd(client, "KV/Txn", SECONDS, success=[{"request_put": put} for put in batch])
 
 
 def key_count(size: int) -> int:
@@ -56,9 +63,9 @@ def key_count(size: int) -> int:
     return size // BYTES_PER_KEY
 
 
-def pods() -> Iterator[dict[str, bytes]]:
-    """Yield keys and values without end, the same in every run."""
-    chance = random.Random(1)  # noqa: S311 - the same data in every run
+def pods(seed: int = 1) -> Iterator[dict[str, bytes]]:
+    """Yield keys and values without end. The seed decides the applications, and the size of their Pods."""
+    chance = random.Random(seed)  # noqa: S311 - data that can be repeated
     templates = [_template(chance) for _ in range(_APPLICATIONS)]
     id_counts = [template.count(b"%s") for template in templates]
     for number in count():

@@ -72,16 +72,20 @@ class Services:
         }
         write_inventory(self.lab, self.directory, groups={"etcd": {"data": data}})
         self.run("deploy")
+        self.load()
+
+    def load(self, seed: int = 1) -> None:
+        """Replace the data of the running cluster. That is quicker than writing it, and leaves no long raft log."""
         self.on_hosts(STOP)
-        seed = self.directory / "seed.db"
-        pod_database.create(seed, self.size, self.programs / "etcd")
+        database = self.directory / "seed.db"
+        pod_database.create(database, self.size, self.programs / "etcd", seed)
 
         def restore(node: Node) -> None:
             flags = [*self.restore_flags(node), "--skip-hash-check", f"--data-dir={node.root()}{RESTORED}"]
-            run([self.programs / "etcdutl", "snapshot", "restore", seed, *flags], self.directory)
+            run([self.programs / "etcdutl", "snapshot", "restore", database, *flags], self.directory)
 
         self.lab.each(restore)
-        seed.unlink()
+        database.unlink()
         self.on_hosts(MOVE_AND_START)
         self.check_keys()
 
