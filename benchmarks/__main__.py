@@ -21,6 +21,7 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks import compare, imports, restore, scale, tables, usage
+from benchmarks.commands import cases, measure, results, rows, table
 from benchmarks.cost import run
 from benchmarks.figures import ANSIBLE, MEMBERS, OURS, PROGRAMS, PYINFRA, RESULTS, load, read, save
 from benchmarks.page import with_block
@@ -29,7 +30,7 @@ from benchmarks.subject import PROGRAM
 
 ROOT = Path(__file__).parent.parent
 PAGE = ROOT / "docs/project/performance.md"
-ALL = "--hosts 3 30 --distance --scale 10 100 1000 3000 5000 --imports --usage --restore"
+ALL = "--hosts 3 30 --distance --scale 10 100 1000 3000 5000 --imports --usage --restore --commands"
 
 
 def main() -> None:
@@ -64,6 +65,8 @@ def main() -> None:
         _write_usage()
     if options.restore:
         _measure_restore(options.restore, options.runs)
+    if options.commands is not None:
+        _measure_commands(options)
     if options.redraw:
         _redraw()
 
@@ -77,9 +80,8 @@ def _options() -> argparse.Namespace:
     parser.add_argument("--imports", action="store_true", help="measure imports; needs no root")
     parser.add_argument("--usage", action="store_true", help="count a million keys; needs no root, and 15 GiB of disk")
     size: dict[str, Any] = {"type": int, "nargs": "?", "const": restore.DEFAULT_MB, "metavar": "MB"}
-    parser.add_argument(
-        "--restore", **size, help="compare backup and restore with etcd's tools (default: %(const)s MB)"
-    )
+    parser.add_argument("--restore", **size, help="compare restore with etcd's tools (default: %(const)s MB)")
+    _add_options_of_commands(parser)
     parser.add_argument("--redraw", action="store_true", help="write the plot and the tables from the saved figures")
     parser.add_argument("--runs", type=int, default=5, help="rounds of each part that has some (default: 5)")
     fewer = "give another program only the first N rounds, as in ansible-core=1; 0 leaves it out"
@@ -90,7 +92,7 @@ def _options() -> argparse.Namespace:
     if options.restore is not None and options.restore < 1:
         parser.error(f"--restore: expected at least 1, found {options.restore}")
     parts = ("hosts", "distance", "scale", "imports", "usage", "restore", "redraw")
-    if not any(getattr(options, part) for part in parts):
+    if options.commands is None and not any(getattr(options, part) for part in parts):
         options = parser.parse_args(ALL.split(), options)
     if options.restore and not shutil.which("zstd", path="/usr/bin"):
         parser.error("zstd is missing; `make bench` installs it")
@@ -99,6 +101,31 @@ def _options() -> argparse.Namespace:
         if not folder.is_dir():
             parser.error(f"{folder.parent} is missing; `make bench` creates it")
     return options
+
+
+def _add_options_of_commands(parser: argparse.ArgumentParser) -> None:
+    group = parser.add_argument_group("every command")
+    text = "time every command, in these cases or in all: %(choices)s"
+    group.add_argument("--commands", nargs="*", choices=cases.NAMES, metavar="CASE", help=text)
+    text = "only the rows that match, such as verify or 'backup*'"
+    group.add_argument("--rows", type=_row_pattern, nargs="+", default=["*"], metavar="PATTERN", help=text)
+    group.add_argument("--thorough", action="store_true", help="also measure the cells that take long")
+    text = "the size of the database in the case large (default: %(default)s)"
+    group.add_argument("--large", type=_positive, default=cases.LARGE_MB, metavar="MB", help=text)
+    text = "the number of hosts in the case many (default: %(default)s)"
+    group.add_argument("--many", type=_positive, default=cases.MANY_HOSTS, metavar="N", help=text)
+
+
+def _row_pattern(text: str) -> str:
+    if not rows.matching([text]):
+        raise argparse.ArgumentTypeError(f"expected the name of a row, or a pattern that matches one, found {text}")
+    return text
+
+
+def _positive(text: str) -> int:
+    if not text.isdecimal() or int(text) < 1:
+        raise argparse.ArgumentTypeError(f"expected at least 1, found {text}")
+    return int(text)
 
 
 def _fewer(text: str) -> tuple[str, int]:
@@ -130,6 +157,33 @@ def _measure_restore(megabytes: int, rounds: int) -> None:
     for figures in restore.measure(megabytes, rounds, _setting()):
         save(f"restore-{figures.hosts}", asdict(figures), RESULTS)
         _write_restore()
+
+
+def _measure_commands(options: argparse.Namespace) -> None:
+    """Measure the cases, and exit with an error at the end if a row has failed."""
+    (hosts,) = _whole_clusters([options.many], least=2)
+    # New data on each day, so that no code is tuned to it, and the same for two versions that are compared on one day.
+    seed = int(f"{datetime.now(tz=UTC):%Y%m%d}")
+    setting = f"{_setting()}, seed {seed}"
+    selection = rows.matching(options.rows)
+    failures = []
+    for case in cases.all_cases(options.large, hosts):
+        if options.commands and case.name not in options.commands:
+            continue
+        timings = results.Timings(case.title, setting)
+        try:
+            measure.measure(case, selection, timings, measure.Effort(options.runs, options.thorough), seed)
+        finally:  # An interrupt must not lose the rows so far.
+            results.keep(case.name, timings, RESULTS, is_whole=len(selection) == len(rows.ROWS))
+        failures += [f"{name} ({case.title})" for name in timings.failures]
+    _write_commands()
+    if failures:
+        raise SystemExit(f"failed: {'; '.join(failures)}")
+
+
+def _write_commands() -> None:
+    if saved := results.load(RESULTS):
+        _write("commands", table.tables(saved))
 
 
 def _write(name: str, text: str) -> None:
@@ -180,6 +234,7 @@ def _redraw() -> None:
     _write_imports()
     _write_usage()
     _write_restore()
+    _write_commands()
 
 
 if __name__ == "__main__":
