@@ -17,7 +17,7 @@ IMPORTS = "imports"
 WITH_SSH, WITHOUT_SSH = MODES = ("with SSH", "without SSH")
 START = "one cluster"
 FLEET = "all clusters"
-RESTORE, SLOW_RESTORE, BACKUP = DATA_CASES = ("restore", "restore, slow link", "backup")
+RESTORE, SLOW_RESTORE = DATA_CASES = ("restore", "restore, slow link")
 BY_HAND = "by hand"
 GZIP_ONLY = "hosts without zstd"
 MB = 1_000_000

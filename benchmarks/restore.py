@@ -1,4 +1,4 @@
-"""Compares `backup create` and `restore` of a large database with the same work by hand.
+"""Compares `restore` of a large database with the same work by hand.
 
 - By hand, a restore sends the snapshot to all hosts at once, and restores it with a revision bump. Then it stops the
   members, moves the data, starts them and waits until all are healthy.
@@ -24,7 +24,7 @@ from benchmarks import services
 from benchmarks.by_hand import ByHand
 from benchmarks.cost import retried
 from benchmarks.distance import bytes_sent, far_from, limit_rate
-from benchmarks.figures import BACKUP, BY_HAND, GZIP_ONLY, MB, MEMBERS, OURS, RESTORE, SLOW_RESTORE, Cost, Figures
+from benchmarks.figures import BY_HAND, GZIP_ONLY, MB, MEMBERS, OURS, RESTORE, SLOW_RESTORE, Cost, Figures
 from nornir_etcd.lab import Lab
 
 if TYPE_CHECKING:
@@ -50,8 +50,8 @@ def measure(megabytes: int, rounds: int, setting: str) -> Iterator[Figures]:
 
 def _compare(cluster: services.Services, rounds: int, figures: Figures) -> Iterator[Figures]:
     by_hand = ByHand(cluster)
-    for who in _alternating((OURS, BY_HAND), rounds):
-        figures.add(BACKUP, who, retried(who, partial(_save, who, cluster, by_hand), figures.failures))
+    cluster.run("backup", "create")
+    by_hand.save()
     database, backup = (path.stat().st_size / MB for path in (by_hand.snapshot, _newest_backup(cluster)))
     figures.setting += f", {cluster.keys:,} keys, a database of {database:.0f} MB, a backup of {backup:.0f} MB"
     for who in _alternating(RESTORERS, rounds):
@@ -68,14 +68,6 @@ def _compare(cluster: services.Services, rounds: int, figures: Figures) -> Itera
 def _alternating(sides: Sequence[str], rounds: int) -> Iterator[str]:
     for number in range(rounds):
         yield from reversed(sides) if number % 2 else sides
-
-
-def _save(who: str, cluster: services.Services, by_hand: ByHand) -> Cost:
-    """Measure a backup. The restores prove the last one of each side."""
-    if who == BY_HAND:
-        by_hand.snapshot.unlink(missing_ok=True)
-    cluster.remove_old_data()
-    return by_hand.save() if who == BY_HAND else cluster.run_with_steps("backup", "create")
 
 
 def _restore(who: str, cluster: services.Services, by_hand: ByHand) -> Cost:

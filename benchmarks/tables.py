@@ -63,7 +63,7 @@ def distance(figures: Figures) -> str:
 
 
 def restore(figures: Figures) -> str:
-    """Return the figures of backups and restores, each beside the same work by hand."""
+    """Return the figures of restores, each beside the same work by hand."""
     columns = ["case", "rounds", "nornir-etcd, s", "by hand, s", "ratio", "CPU, s", "peak RSS, MiB"]
     columns += ["sent, MB", "by hand, MB"]
     sides = [(case, who) for case in DATA_CASES for who in (OURS, GZIP_ONLY) if who in figures.runs.get(case, {})]

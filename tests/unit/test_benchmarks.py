@@ -8,7 +8,6 @@ import pytest
 from benchmarks import tables
 from benchmarks.figures import (
     ANSIBLE,
-    BACKUP,
     BY_HAND,
     CASES,
     FLEET,
@@ -90,11 +89,9 @@ def test_the_distance_has_the_measured_delay_and_the_round_trips() -> None:
 def test_restores_with_and_without_zstd_are_paired_with_the_same_runs_by_hand() -> None:
     seconds = {OURS: [1, 2, 9], BY_HAND: [2, 1, 10], GZIP_ONLY: [4, 3, 10]}
     restores = {who: [Cost(wall, sent=walls[0] * MB) for wall in walls] for who, walls in seconds.items()}
-    backups = {OURS: [Cost(3, cpu=2, memory=90)], BY_HAND: [Cost(2)]}
-    table = tables.restore(Figures(3, "today", {RESTORE: restores, BACKUP: backups}))
+    table = tables.restore(Figures(3, "today", {RESTORE: restores}))
     assert row(table, "restore |")[3:] == ["**0.90**", "0.0", "0.0", "1", "2"]
     assert row(table, f"restore, {GZIP_ONLY}")[3:] == ["**2.00**", "0.0", "0.0", "4", "2"]
-    assert row(table, BACKUP) == ["1", "3.0", "2.0", "**1.50**", "2.0", "90.0", "", ""]
 
 
 def test_discarded_attempts_are_reported() -> None:
@@ -116,7 +113,7 @@ def test_saved_figures_load_with_the_fewest_hosts_first(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    "name", ["plot", "compare-3", "compare-30", "distance", "scale", "imports", "usage", "restore"]
+    "name", ["plot", "compare-3", "compare-30", "distance", "scale", "imports", "usage", "restore", "commands"]
 )
 def test_a_part_replaces_only_its_own_block_of_the_page(name: str) -> None:
     page = PAGE.read_text(encoding="utf-8")
