@@ -90,9 +90,12 @@ class Services:
         self.check_keys()
 
     def restore_flags(self, node: Node) -> list[str]:
-        """Return the flags of a member's unit that `etcdutl snapshot restore` needs."""
-        names = "name|initial-cluster|initial-cluster-token|initial-advertise-peer-urls"
-        return re.findall(rf"--(?:{names})=[^\s\"']+", node.run("systemctl cat etcd").stdout)
+        """Return the flags that `etcdutl snapshot restore` needs for a member."""
+        # The unit of a member that has joined later only lists the members of that moment.
+        members = ",".join(f"{peer.name}=https://{peer.address}:2380" for peer in self.lab.nodes)
+        names = "name|initial-cluster-token|initial-advertise-peer-urls"
+        flags = re.findall(rf"--(?:{names})=[^\s\"']+", node.run("systemctl cat etcd").stdout)
+        return [*flags, f"--initial-cluster={members}"]
 
     def run(self, *words: str, with_etcd: bool = False) -> Cost:
         """Run nornir-etcd. It finds etcd's programs in PATH if `with_etcd` is set.
