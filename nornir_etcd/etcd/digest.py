@@ -2,25 +2,23 @@
 
 A member serves no write while it hashes its database or counts its keys, but it serves all while it sends a snapshot.
 
-HashKV is a CRC-32C of the revisions in their order (kvHasher in server/storage/mvcc/hash.go). A snapshot has the pages
-in another order, between free pages that look the same, and it may be too large to keep. So each page that looks like
-a leaf of revisions shrinks to 25 bytes for each of them, among these its CRC. At the end, the tree shows which leaves
-count, and in which order. A CRC is linear, so that of the whole follows from those of its parts:
+HashKV is a CRC-32C of the revisions in their order (kvHasher in server/storage/mvcc/hash.go), but a snapshot has the
+pages in another order: see `passing`. So each leaf shrinks to 25 bytes for each revision, among these its CRC. A CRC is
+linear, so that of the whole follows from those of its parts:
 
     crc(A + B) = crc(A + zeros(len(B))) ^ crc(B, starting with an empty register)
 """
 
 import struct
-from collections.abc import Iterator
-from contextlib import suppress
 from hashlib import blake2b
 from typing import Final, NamedTuple
 
 from crc32c import crc32c
 
 from nornir_etcd.etcd.answers import HashKv
-from nornir_etcd.etcd.database import IS_BRANCH, MAX_PAGE_BYTES, META_BYTES, Meta, compactions, find_bucket, read_meta
-from nornir_etcd.etcd.revisions import IS_LEAF, REVISION_BYTES, decode_varint, parse_key_value
+from nornir_etcd.etcd.database import Meta, compactions
+from nornir_etcd.etcd.passing import PassingDatabase
+from nornir_etcd.etcd.revisions import REVISION_BYTES, decode_varint, is_revision, parse_key_value
 
 MAX_FIRST_NAMES: Final = 4096
 """The number of names that `Digest.sample` can choose from. It includes deleted keys, and those on free pages."""
@@ -30,7 +28,6 @@ _EMPTY_REGISTER: Final = 0xFFFFFFFF
 """The start value with which the register of a CRC-32C is zero. The library inverts it before and after."""
 _BUMP: Final = blake2b(b"", digest_size=8).digest()
 """The digest of the empty key, which stands for the revision bump of a restore: see `revisions.is_bump`."""
-_DAMAGED: Final = "a damaged database of etcd"
 
 
 class KeyVersion(NamedTuple):
@@ -121,88 +118,32 @@ class DigestBuilder:
 
     def __init__(self, watched: bytes = b"") -> None:
         self._watched = watched
-        self._unread = bytearray()
-        self._meta: Meta | None = None
-        self._start = b""
-        self._leaves: list[bytes | None] = []  # The records of each page that may be a leaf of revisions.
-        self._pages: dict[int, bytes] = {}  # The other pages that may be part of a tree.
+        self._database = PassingDatabase(self._records_in)
         self._versions: dict[bytes, _Versions] = {}  # Those of the first keys, by name.
         self._last_name: bytes | None = None  # The name up to which `_versions` has all keys; None for all.
 
     def update(self, chunk: bytes) -> None:
         """Add the next bytes of the database. Raise ValueError if it is not one."""
-        self._unread += chunk
-        if self._meta or len(self._unread) >= META_BYTES:
-            self._read_pages()
+        self._database.update(chunk)
 
     def finish(self) -> Digest:
         """Return the digest of all bytes so far. Raise ValueError if the database is damaged."""
-        self._read_pages()
-        try:
-            compacted = compactions(self._read)
-            records = b"".join(self._records_in_order())
-        except (struct.error, IndexError) as error:
-            raise ValueError(f"{_DAMAGED}: a page of its tree is missing or incomplete") from error
+        records = b"".join(self._database.finish())
+        compacted = compactions(self._database.read)
         named = {record: version for versions in self._versions.values() for record, version in versions.items()}
         return Digest(records, compacted, named, self._last_name)
 
-    def _read(self, start: int, size: int) -> bytes:
-        """Read from the pages that were kept whole. `read_page` asks for a page, and then for its overflow pages."""
-        if self._meta is None or start < 2 * self._meta.page_size:
-            return self._start[start : start + size]
-        number = start // self._meta.page_size
-        if number in self._pages:
-            return self._pages[number][:size]
-        return self._pages.get(number - 1, b"")[self._meta.page_size :]
-
-    def _read_pages(self) -> None:
-        """Shrink all pages that have arrived whole."""
-        data = self._unread
-        if self._meta is None:
-            self._start = bytes(data[:META_BYTES])
-            self._meta = read_meta(self._read)
-        meta = self._meta
-        head = meta.layout.head
-        start = 0
-        with memoryview(data) as view:
-            while start + meta.page_size <= len(data):
-                number, flags, _, overflow_pages = head.unpack_from(data, start)
-                records = None
-                if number == len(self._leaves) and flags in {IS_BRANCH, IS_LEAF}:
-                    end = start + (1 + overflow_pages) * meta.page_size
-                    is_possible = number + overflow_pages < meta.pages and end - start <= MAX_PAGE_BYTES
-                    if is_possible and end > len(data):
-                        break
-                    if is_possible:
-                        records = self._shrink(meta, number, view[start:end])
-                # The overflow pages are not skipped: if this page is free, they may be in use again.
-                self._leaves.append(records)
-                start += meta.page_size
-        del data[:start]
-
-    def _shrink(self, meta: Meta, number: int, page: memoryview) -> bytes | None:
-        """Return the records of a leaf of revisions. Keep any other page whole, unless it is damaged."""
-        with suppress(struct.error, IndexError, ValueError):  # That only matters if the tree has this page.
-            if (records := self._records_in(meta, page)) is not None:
-                return records
-            self._pages[number] = bytes(page)
-        return None
-
-    def _records_in(self, meta: Meta, page: memoryview) -> bytes | None:
-        """Return the records of a page; None if it is a branch, or a leaf of another bucket."""
+    def _records_in(self, meta: Meta, _number: int, page: memoryview) -> bytes:
+        """Return the records of a leaf of revisions."""
         head = meta.layout.head
         element = meta.layout.leaf
-        _, flags, count, _ = head.unpack_from(page)
-        if flags & IS_BRANCH:
-            return None
+        _, _, count, _ = head.unpack_from(page)
         records = []
         for position in range(head.size, head.size + count * element.size, element.size):
             _, offset, key_size, size = element.unpack_from(page, position)
             start = position + offset
             value = start + key_size
-            if key_size - REVISION_BYTES not in {0, 1} or page[start + 8] != ord("_"):
-                return None
-            if value + size > len(page):
+            if not is_revision(page, start, key_size) or value + size > len(page):
                 raise IndexError(position)
             length, key_start = decode_varint(page, value + 1) if size else (0, value)
             key = bytes(page[key_start : key_start + length])
@@ -225,25 +166,3 @@ class DigestBuilder:
             for name in names[MAX_FIRST_NAMES:]:
                 if name != self._watched:
                     del self._versions[name]
-
-    def _records_in_order(self) -> Iterator[bytes]:
-        """Yield the records of the leaves in the tree of revisions. Each page is dropped, so none can be used twice."""
-        meta, root, inline_page = find_bucket(self._read, b"key")
-        head = meta.layout.head
-        branch = meta.layout.branch
-        if not root:
-            yield self._records_in(meta, memoryview(inline_page)) or b""
-            return
-        numbers = [root]
-        while numbers:
-            number = numbers.pop()
-            if (records := self._leaves[number]) is not None:
-                self._leaves[number] = None
-                yield records
-                continue
-            page = self._pages.pop(number, b"")
-            _, flags, count, _ = head.unpack_from(page)
-            if not flags & IS_BRANCH:
-                raise ValueError(f"{_DAMAGED}: page {number} has something else than revisions")
-            children = branch.iter_unpack(page[head.size : head.size + count * branch.size])
-            numbers += reversed([child for *_, child in children])

@@ -48,45 +48,62 @@ def read_revisions(read: Read, length: int, sample: Callable[[bytes, bytes], Non
     Raises:
         ValueError: the file is not an etcd database, or is damaged.
     """
-    sampled: set[bytes] = set()
-    search_bytes = _MAX_OVERHEAD_BYTES + len(ENCRYPTED)
+    parser = LeafParser(sample)
     try:
         meta, root = bucket_root(read, b"key")
+        for pages, first, count in read_leaf_pages(read, meta, root, length):
+            yield from parser.revisions(meta, pages, first, count)
+    except (struct.error, IndexError) as error:
+        raise ValueError(f"{_DAMAGED}: a page points outside of the file") from error
+
+
+class LeafParser:
+    """Parses the leaves of one database. For `sample`, see `read_revisions`."""
+
+    def __init__(self, sample: Callable[[bytes, bytes], None]) -> None:
+        self._sample = sample
+        self._sampled: set[bytes] = set()
+
+    def revisions(self, meta: Meta, pages: bytearray, first: int, count: int) -> Iterator[Revision]:
+        """Yield the revisions of a leaf in a buffer, given the offset of its elements and their number.
+
+        Raises:
+            ValueError, IndexError, struct.error: the leaf is damaged.
+        """
+        sampled = self._sampled
+        search_bytes = _MAX_OVERHEAD_BYTES + len(ENCRYPTED)
         entry_at = meta.layout.leaf.unpack_from
         entry_size = meta.layout.leaf.size
         revision_at = _REVISION.unpack_from
-        for pages, first, count in read_leaf_pages(read, meta, root, length):
-            for position in range(first, first + count * entry_size, entry_size):
-                _, offset, key_size, size = entry_at(pages, position)
-                start = position + offset
-                if not size and is_bump(pages, start, key_size, meta.page_size):
-                    yield bytearray(), int.from_bytes(pages[start : start + 8], "big"), 0, ""
-                    continue
-                revision, field, key_length = revision_at(pages, start)
-                value = start + key_size
-                if (
-                    key_size == REVISION_BYTES
-                    and field == _KEY_FIELD
-                    and 0 < key_length < _CONTINUATION_BIT
-                    and key_length < size
-                ):
-                    key = pages[value + 2 : value + 2 + key_length]
-                elif key_size in {REVISION_BYTES, REVISION_BYTES + 1}:
-                    key = _parse_key(pages[value : value + size])
-                else:
-                    raise ValueError(f"{_DAMAGED}: a revision has {key_size} bytes")
-                if key_size == REVISION_BYTES and (folder := bytes(key.rpartition(b"/")[0])) not in sampled:
-                    if len(sampled) == _MAX_FOLDERS:
-                        sampled.clear()
-                    sampled.add(folder)
-                    sample(bytes(key), _value_head(pages, value, size, SAMPLE_BYTES))
-                # Searching is several times as fast as parsing, and most values are not encrypted.
-                after_key = value + len(key)
-                may_be_encrypted = pages.find(ENCRYPTED, after_key, after_key + search_bytes) >= 0
-                header = header_of(_value_head(pages, value, size, HEAD_BYTES)) if may_be_encrypted else ""
-                yield key, revision, size if key_size == REVISION_BYTES else -size, header
-    except (struct.error, IndexError) as error:
-        raise ValueError(f"{_DAMAGED}: a page points outside of the file") from error
+        for position in range(first, first + count * entry_size, entry_size):
+            _, offset, key_size, size = entry_at(pages, position)
+            start = position + offset
+            if not size and is_bump(pages, start, key_size, meta.page_size):
+                yield bytearray(), int.from_bytes(pages[start : start + 8], "big"), 0, ""
+                continue
+            revision, field, key_length = revision_at(pages, start)
+            value = start + key_size
+            if (
+                key_size == REVISION_BYTES
+                and field == _KEY_FIELD
+                and 0 < key_length < _CONTINUATION_BIT
+                and key_length < size
+            ):
+                key = pages[value + 2 : value + 2 + key_length]
+            elif key_size in {REVISION_BYTES, REVISION_BYTES + 1}:
+                key = _parse_key(pages[value : value + size])
+            else:
+                raise ValueError(f"{_DAMAGED}: a revision has {key_size} bytes")
+            if key_size == REVISION_BYTES and (folder := bytes(key.rpartition(b"/")[0])) not in sampled:
+                if len(sampled) == _MAX_FOLDERS:
+                    sampled.clear()
+                self._sample(bytes(key), _value_head(pages, value, size, SAMPLE_BYTES))
+                sampled.add(folder)
+            # Searching is several times as fast as parsing, and most values are not encrypted.
+            after_key = value + len(key)
+            may_be_encrypted = pages.find(ENCRYPTED, after_key, after_key + search_bytes) >= 0
+            header = header_of(_value_head(pages, value, size, HEAD_BYTES)) if may_be_encrypted else ""
+            yield key, revision, size if key_size == REVISION_BYTES else -size, header
 
 
 def newest_revisions(read: Read) -> Iterator[tuple[int, set[bytes]]]:
@@ -107,6 +124,11 @@ def newest_revisions(read: Read) -> Iterator[tuple[int, set[bytes]]]:
             yield revision, {bytes(_parse_key(bytearray(value))) for _, value in changes if value}
     except IndexError as error:
         raise ValueError(f"{_DAMAGED}: a revision has no key") from error
+
+
+def is_revision(page: memoryview, start: int, key_size: int) -> bool:
+    """Return whether the key of an entry has the form of a revision, which the keys of other buckets do not."""
+    return key_size - REVISION_BYTES in {0, 1} and page[start + 8] == ord("_")
 
 
 def is_bump(pages: bytearray, start: int, key_size: int, page_size: int) -> bool:
