@@ -45,8 +45,9 @@ No two commands write the same series. Give each command only one file for a clu
 USAGE: Final = f"""
 `usage` writes these for the {MAX_LISTED_RESOURCES} largest resources and the
 {MAX_LISTED_NAMESPACES} largest namespaces. With `--from`, they
-have the label `source="backup"`, and those of members are missing. `estimated` is `true` if a running member was
-counted. If `maintain` or `nightly` has counted a full database, its file has them too, with the label `runbook`.
+have the label `source="backup"`, and those of members are missing. `estimated` is `true` if a member was read
+without a snapshot. If `maintain` or `nightly` has counted a full database, its file has them too, with the label
+`runbook`.
 """
 SECTIONS: Final = {
     "Run": ("nornir_etcd_run_", "nornir_etcd_exit_code"),

@@ -53,7 +53,7 @@ def _read_chunks(
             raise BackupError(
                 f"the database of etcd at {endpoint}",
                 found=f"the member can read only {arrived} of its {size} bytes",
-                remedy=f"check its disk, and save the backup from another member with {argument('hosts')}",
+                remedy=f"check its disk, and read another member with {argument('hosts')}",
             )
         arrived += len(blob)
         report_progress(arrived, size)

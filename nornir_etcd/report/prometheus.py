@@ -191,7 +191,7 @@ def _usage_samples(usage: UsageReport) -> Iterator[Sample]:
         ):
             if value is not None:
                 yield f"{prefix}_{name}", meaning, value, {"member": member.name}
-    estimated = {"estimated": str(usage.live).lower()}
+    estimated = {"estimated": str(usage.is_estimated).lower()}
     for kind, shares in (("resource", usage.resources), ("namespace", usage.namespaces)):
         for share in shares:
             name = f"{prefix}_{kind}"

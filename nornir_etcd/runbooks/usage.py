@@ -47,8 +47,8 @@ def usage(
 ) -> "Report":
     """Show what fills the database. Changes nothing.
 
-    Counts resources, namespaces, keys, revisions, leases and watchers. Reads all keys from a follower in small pages,
-    or from a backup without contacting any host. Shows the names of keys, never their values.
+    Counts resources, namespaces, keys, revisions, leases and watchers. Reads the snapshot of a follower without
+    storing it, or a backup without contacting any host. Shows the names of keys, never their values.
     """
     from nornir_etcd.runbooks.commands.usage import report_usage  # noqa: PLC0415 - loads Nornir
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nornir_etcd.backups.contents import SnapshotContents
+from nornir_etcd.backups.contents import PassingContents, SnapshotContents
 from nornir_etcd.backups.encrypted_values import count_encryption
 from nornir_etcd.backups.snapshot import open_snapshot
 from nornir_etcd.backups.stored_values import StoredValues
@@ -119,8 +119,10 @@ def assert_keys_agree(client: MultiEndpointEtcd3Client, content: bytes, folder: 
         assert {key: size for key, size, *_ in scan} == sizes
         deleted = {key for key, _, created in values.changes(b"") if not created}
         assert {key: size for key, size, *_ in contents} == dict.fromkeys(deleted, 0) | sizes
+        passing = PassingContents("m1", len(content), [content[:70_001], content[70_001:]])
+        assert (list(passing), passing.lease_count) == (list(contents), contents.lease_count)
         assert deleted <= {SECRETS + b"3"}
-        for source in (scan, contents, values):
+        for source in (scan, contents, passing, values):
             assert (source.revision, source.compact_revision) == (answer.header.revision, compacted)
         for revision in (0, compacted):
             names = [(pair.key, pair.create_revision, bool(pair.lease)) for pair in all_keys(client, revision).kvs]

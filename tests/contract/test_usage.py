@@ -13,6 +13,8 @@ import pytest
 
 from benchmarks.kubernetes_data import fill
 from nornir_etcd import usage
+from nornir_etcd.backups.contents import PassingContents
+from nornir_etcd.cli.endpoints import nornir_for
 from nornir_etcd.etcd_client import rpc
 from nornir_etcd.etcd_client.lease import grant
 from nornir_etcd.etcd_client.scan import KeyScan
@@ -24,7 +26,8 @@ from tests.contract.clients import MIB, client_of, endpoints, put
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.inventory import nornir
 from tests.contract.readings import live, offline, usage_in
-from tests.contract.releases import RELEASES, programs
+from tests.contract.releases import RELEASES, older_minor, programs
+from tests.contract.users import authenticate, etcdctl, one_member
 from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, run
 
@@ -41,17 +44,25 @@ SECRET = "the-content-of-a-secret"  # noqa: S105 - what must appear nowhere
 
 def measured(counted: UsageReport) -> dict[str, Any]:
     """Return all that a member and its snapshot must agree on."""
+    return counted.model_dump(exclude={"source", "live", "is_live_snapshot", "taken_at", "db_size_in_use", "members"})
 
-    def without_estimates(part: Any) -> Any:
-        if isinstance(part, list):
-            return list(map(without_estimates, part))
-        if isinstance(part, dict):
-            return {name: without_estimates(value) for name, value in part.items() if name != "former_size"}
-        return part
 
-    return without_estimates(
-        counted.model_dump(exclude={"source", "live", "taken_at", "db_size", "db_size_in_use", "members"})
-    )
+def without_estimates(part: Any) -> Any:
+    if isinstance(part, list):
+        return list(map(without_estimates, part))
+    if isinstance(part, dict):
+        return {name: without_estimates(part[name]) for name in part.keys() - {"former_size", "db_size"}}
+    return part
+
+
+def as_reader(cluster: EtcdCluster) -> UsageReport:
+    """Switch authentication on, and count as a user who may read all keys, but lacks the role root."""
+    authenticate(cluster)
+    etcdctl(cluster, "role add reads", "role grant-permission --prefix reads read ''")
+    etcdctl(cluster, "user add reader --no-password", "user grant-role reader reads")
+    files = cluster.ca.leaf("reader")
+    nr = nornir_for([cluster.nodes[0].address], cacert=cluster.ca.path, cert=files.cert, key=files.key)
+    return usage_in(usage(nr, ssh=False))
 
 
 @pytest.fixture(scope="module")
@@ -91,6 +102,41 @@ def test_a_member_and_its_snapshot_agree(release: str, tmp_path: Path) -> None:
             ("\\x00", 2),
             ("/new", 2),
         ]
+
+
+def test_deleted_keys_count_live_until_a_compaction_frees_their_pages(tmp_path: Path) -> None:
+    with EtcdCluster(tmp_path) as cluster, client_of(cluster) as client:
+        for number in range(100):
+            put(client, b"/gone/%d" % number, bytes(3000))
+        put(client, b"/kept/key")
+        database(client)  # A snapshot commits all writes to the file.
+        client.delete_prefix(b"/gone/")
+        before = usage_in(live(cluster))
+        client.compact(put(client, b"/kept/other"), physical=True)
+        after = usage_in(live(cluster))
+        assert database(client).count(b"/gone/") > 50
+    assert (before.total.key_count, before.total.former_revisions, before.is_estimated) == (1, 200, False)
+    assert [(part.name, part.key_count, part.former_revisions) for part in after.resources] == [("/kept/", 2, 0)]
+
+
+def test_a_user_without_the_role_root_counts_page_by_page(tmp_path: Path) -> None:
+    with one_member(tmp_path, older_minor()) as cluster, client_of(cluster) as client:
+        fill(client, 0.002)
+        grant(client, 1, ttl=3600, timeout=TIMEOUT)
+        for key in (b"\0", b"\xff\xff", b"/registry/pods/ci/" + b"long" * 5000, *[b"/loop"] * 10):
+            revision = put(client, key)
+        client.compact(revision - 3, physical=True)
+        put(client, b"/loop")
+        saved = offline(client, tmp_path)
+        counted = as_reader(cluster)
+    assert counted.is_estimated
+    assert without_estimates(measured(counted)) == without_estimates(measured(saved))
+
+
+def test_a_damaged_snapshot_of_a_member_is_an_error_that_names_its_host(snapshot: bytes) -> None:
+    for content in (b"text" * MIB, snapshot[: len(snapshot) // 2]):
+        with pytest.raises(BackupError, match="node-1"):
+            list(PassingContents("node-1", len(snapshot), [content]))
 
 
 def test_a_copy_of_the_database_shows_deleted_keys(tmp_path: Path) -> None:
@@ -135,9 +181,10 @@ def test_values_that_exceed_one_answer_are_counted_under_a_nospace_alarm(tmp_pat
                 database(client)  # the quota only sees what is committed, which a snapshot does
         report = live(cluster)
         assert report.members[0].alarms == ["NOSPACE"]
-        counted = usage_in(report).total
         saved = offline(client, tmp_path).total
-        assert (counted.key_count, counted.size) == (saved.key_count, pytest.approx(saved.size, abs=8))
+        assert usage_in(report).total == saved
+        sizes = [size for _, size, *_ in KeyScan(client, timeout=TIMEOUT, report_progress=lambda _: None)]
+        assert (len(sizes), sum(sizes)) == (saved.key_count, pytest.approx(saved.size, abs=8))
 
 
 def test_a_follower_is_read_and_without_a_quorum_any_member_that_answers(tmp_path: Path) -> None:

@@ -17,8 +17,8 @@ class Share(Part):
     name: Annotated[str, Field(description=f"Empty for keys without a namespace; {OTHER} for all that are not listed")]
     key_count: Annotated[int, Field(ge=0, description="Keys that exist")]
     size: Annotated[int, Field(ge=0, description="Bytes of their newest revisions, with their names")]
-    former_revisions: Annotated[int, Field(ge=0, description="Other revisions that are kept; live: at least")]
-    former_size: Annotated[int, Field(ge=0, description="Bytes of those revisions; live: estimated")]
+    former_revisions: Annotated[int, Field(ge=0, description="Other revisions that are kept; if estimated: at least")]
+    former_size: Annotated[int, Field(ge=0, description="Bytes of those revisions; may be estimated")]
     added_keys: Annotated[int | None, Field(description="Keys added since the earlier report; null if unknown")] = None
     added_size: Annotated[int | None, Field(description="Bytes added since the earlier report; null if unknown")] = None
 
@@ -33,8 +33,10 @@ class KeyUsage(Part):
 
     key: Annotated[str, Field(description="Shortened if it is long; other bytes than printable text are escaped")]
     size: Annotated[int, Field(ge=0, description="Bytes of its newest revision; 0 if it is deleted")]
-    revisions: Annotated[int, Field(ge=1, description="Revisions that are kept, with the newest one; live: at least")]
-    former_size: Annotated[int, Field(ge=0, description="Bytes of its other revisions; live: estimated")]
+    revisions: Annotated[
+        int, Field(ge=1, description="Revisions that are kept, with the newest one; if estimated: at least")
+    ]
+    former_size: Annotated[int, Field(ge=0, description="Bytes of its other revisions; may be estimated")]
 
 
 class ResourceUsage(Share):
@@ -61,9 +63,8 @@ class UsageReport(Part):
     """The usage of a cluster's database: which resources, namespaces and keys take its space."""
 
     source: Annotated[str, Field(description="The member, backup or file that was read")]
-    live: Annotated[
-        bool, Field(description="Whether a member was read, which shows no deleted keys or sizes of former revisions")
-    ]
+    live: Annotated[bool, Field(description="Whether a running member was read")]
+    is_live_snapshot: Annotated[bool, Field(description="Whether that member sent a snapshot")] = False
     taken_at: Annotated[Time, Field(description="When the member was read, the backup begun, or the file written")]
     revision: Annotated[int, Field(description="The revision that was counted")]
     last_revision: Annotated[int, Field(description="Higher if etcd was compacted while it was read live")]
@@ -85,6 +86,11 @@ class UsageReport(Part):
         list[EncryptionCount] | None,
         Field(description="Encrypted values, and plain ones of the same resources and of Secrets; null if not counted"),
     ] = None
+
+    @property
+    def is_estimated(self) -> bool:
+        """Whether a member was read page by page, which shows no deleted keys, and no sizes of former revisions."""
+        return self.live and not self.is_live_snapshot
 
     def __repr__(self) -> str:
         return f"<UsageReport {self.source}: {self.total.key_count} keys, {self.total.size} bytes>"

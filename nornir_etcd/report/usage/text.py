@@ -49,14 +49,15 @@ def usage_sentence(usage: UsageReport) -> str:
     present = ", ".join(named) or "no keys"
     parts = [present]
     if total.former_size * 100 > total.total_size:
-        previous = f"former revisions take {'about ' if usage.live else ''}{size(total.former_size)}"
+        previous = f"former revisions take {'about ' if usage.is_estimated else ''}{size(total.former_size)}"
         most_revised = max(usage.resources, key=lambda resource: resource.former_size)
         if most_revised.busiest and most_revised.former_size * 2 > total.former_size:
             is_one_key = most_revised.busiest.former_size * 2 > total.former_size
             previous += f", mostly of {most_revised.busiest.key if is_one_key else most_revised.name}"
         parts = [present, previous] if total.former_size <= total.size else [previous, present]
     if (unseen := (usage.db_size_in_use or 0) - total.total_size) > max(LARGE_BYTES, total.total_size):
-        parts.append(f"about {size(unseen)} more is in use, by deleted keys or partly filled pages")
+        cause = "deleted keys or partly filled pages" if usage.is_estimated else "partly filled pages"
+        parts.append(f"about {size(unseen)} more is in use, by {cause}")
     if (usage.lease_count or 0) >= MANY_LEASES:
         parts.append(lease_text(usage))
     parts += [
@@ -81,7 +82,7 @@ def usage_facts(usage: UsageReport) -> Iterator[str]:
     yield from usage_growth(usage)
     if usage.last_revision != usage.revision:
         yield f"etcd was compacted meanwhile, so later keys were counted at revisions up to {usage.last_revision}"
-    if usage.live:
+    if usage.is_estimated:
         yield "~ is estimated from the newest revision, and deleted keys are missing; a backup shows both (--from)"
 
 
@@ -163,7 +164,7 @@ def _key_section(heading: str, keys: Sequence[KeyUsage], usage: UsageReport) -> 
 
 def previous_size_text(part: Share | KeyUsage, usage: UsageReport) -> str:
     """Return the size of previous revisions as a table cell: with ~ if it is estimated, and - if there are none."""
-    return f"{'~' if usage.live else ''}{size(part.former_size)}" if part.former_size else "-"
+    return f"{'~' if usage.is_estimated else ''}{size(part.former_size)}" if part.former_size else "-"
 
 
 def growth(share: Share) -> str:

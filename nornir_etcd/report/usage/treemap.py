@@ -117,7 +117,7 @@ def treemap(usage: UsageReport) -> Iterator[Tile]:
 def _tile(share: Share, name: str, box: Box, look: str, usage: UsageReport) -> Tile:
     title = f"{name}: {share.key_count:,} {'key' if share.key_count == 1 else 'keys'}, {size(share.size)}"
     if share.former_size:
-        title += f"; former revisions: {'about ' if usage.live else ''}{size(share.former_size)}"
+        title += f"; former revisions: {'about ' if usage.is_estimated else ''}{size(share.former_size)}"
     if added := growth(share):
         title += f"; growth: {added}"
     lines = _fit_lines([share.name or "no namespace", _size_text(share, usage)], box)
@@ -125,7 +125,7 @@ def _tile(share: Share, name: str, box: Box, look: str, usage: UsageReport) -> T
 
 
 def _size_text(share: Share, usage: UsageReport) -> str:
-    return f"{'~' if usage.live and share.former_size else ''}{size(share.total_size)}"
+    return f"{'~' if usage.is_estimated and share.former_size else ''}{size(share.total_size)}"
 
 
 def _fit_lines(lines: Sequence[str], box: Box) -> list[str]:

@@ -1,11 +1,17 @@
 """Counts what fills the database of a running cluster."""
 
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
+from functools import partial
+from typing import TYPE_CHECKING
 
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 from nornir.core.task import Task
 
+from nornir_etcd.backups.contents import PassingContents
 from nornir_etcd.engine.absence import read_absence
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.context import RunContext
@@ -14,11 +20,13 @@ from nornir_etcd.engine.outcome import cluster_report
 from nornir_etcd.engine.progress import progress_callback
 from nornir_etcd.engine.reading import read_cluster
 from nornir_etcd.engine.situation import ClusterProgress, Situation
-from nornir_etcd.etcd.answers import Scrape
+from nornir_etcd.etcd.answers import MemberStatus, Scrape
+from nornir_etcd.etcd_client.errors import refusal_cause
 from nornir_etcd.etcd_client.lease import count_leases
 from nornir_etcd.etcd_client.route import Route, etcd_client
 from nornir_etcd.etcd_client.rpc import member_status
 from nornir_etcd.etcd_client.scan import KeyScan
+from nornir_etcd.etcd_client.snapshot import snapshot_chunks
 from nornir_etcd.exceptions import EtcdRefused, EtcdUnreachable, NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.facts import Fact
@@ -32,8 +40,12 @@ from nornir_etcd.report.usage.advice import with_advice
 from nornir_etcd.report.usage.clients import member_usage
 from nornir_etcd.report.usage.model import MemberUsage, UsageReport
 from nornir_etcd.report.usage.tally import UsageTally
+from nornir_etcd.runbooks.commands.saved_usage import count_contents
 from nornir_etcd.ssh.tunnel import existing_tunnel
 from nornir_etcd.unknown import Maybe, Unknown, read_or_unknown
+
+if TYPE_CHECKING:
+    from etcd3 import MultiEndpointEtcd3Client
 
 PAGE_TIMEOUT_FACTOR = 10
 """The timeout for one page of keys, in multiples of etcd_timeout. The member may read large values from disk."""
@@ -60,6 +72,7 @@ def _live_usage(situation: Situation) -> UsageReport:
 
     Raises:
         EtcdError: no member answers, or the one that is read stops answering or refuses.
+        BackupError: its database is damaged, or TMPDIR is full.
         StepFailed: the run was interrupted.
         PkiError: the controller has no client certificate.
         RemoteError: the tunnel to the member cannot be opened.
@@ -69,27 +82,62 @@ def _live_usage(situation: Situation) -> UsageReport:
     client = etcd_client(situation.nr.inventory.hosts[member.name], situation.nr.config, member)
     timeout = member.settings.etcd_timeout * PAGE_TIMEOUT_FACTOR
     status = member_status(client, timeout=timeout)
-    report_progress = progress_callback(
-        situation.announce, member.name, status.db_size_in_use, situation.run.interrupted
+    begin = partial(progress_callback, situation.announce, member.name, interrupted=situation.run.interrupted)
+    source = {
+        "source": f"member {member.name}",
+        "live": True,
+        "taken_at": now,
+        "db_size_in_use": status.db_size_in_use,
+        # The members' memory is measured first, because reading the keys increases it.
+        "members": _member_usages(situation),
+    }
+    try:
+        return _count_snapshot(client, member, status, begin(status.db_size), source)
+    except EtcdRefused as error:
+        if refusal_cause(error) != "no role":
+            raise
+    return _count_ranges(client, member, status, begin(status.db_size_in_use), source)
+
+
+def _count_snapshot(
+    client: MultiEndpointEtcd3Client,
+    member: MemberState,
+    status: MemberStatus,
+    report_progress: Callable[[int], None],
+    source: Mapping[str, object],
+) -> UsageReport:
+    """Count the keys in the member's snapshot while it passes by. No client of the member waits for that."""
+    snapshot = snapshot_chunks(
+        client,
+        timeout=member.settings.etcd_snapshot_timeout,
+        db_size=status.db_size,
+        report_progress=lambda done, _total: report_progress(done),
     )
-    # The members' memory is measured first, because reading the keys increases it.
-    members = _member_usages(situation)
-    leases = read_or_unknown(lambda: count_leases(client, timeout=member.settings.etcd_timeout))
+    with snapshot as (size, chunks):
+        return count_contents(PassingContents(member.name, size, chunks), is_live_snapshot=True, **source)
+
+
+def _count_ranges(
+    client: MultiEndpointEtcd3Client,
+    member: MemberState,
+    status: MemberStatus,
+    report_progress: Callable[[int], None],
+    source: Mapping[str, object],
+) -> UsageReport:
+    """Count the keys page by page, for a user who may read them all, but lacks the role root that a snapshot needs."""
+    timeout = member.settings.etcd_timeout
+    leases = read_or_unknown(lambda: count_leases(client, timeout=timeout))
     lease_count, is_estimated = (None, False) if isinstance(leases, Unknown) else leases
-    scan = KeyScan(client, timeout=timeout, report_progress=report_progress)
+    scan = KeyScan(client, timeout=timeout * PAGE_TIMEOUT_FACTOR, report_progress=report_progress)
     compact_revision = scan.compact_revision
     usage = UsageTally(scan, scan.prefixes).report(
-        source=f"member {member.name}",
-        live=True,
-        taken_at=now,
         revision=scan.revision,
         last_revision=scan.last_revision,
         compact_revision=compact_revision,
         db_size=status.db_size,
-        db_size_in_use=status.db_size_in_use,
         lease_count=lease_count,
         is_lease_count_estimated=is_estimated,
-        members=members,
+        **source,
     )
     return with_advice(usage)
 

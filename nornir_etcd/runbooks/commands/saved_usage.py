@@ -10,7 +10,7 @@ from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
 from nornir_etcd.backups.catalogue import named_backup, read_backup_history, read_backup_manifest, read_saved_order
-from nornir_etcd.backups.contents import SnapshotContents
+from nornir_etcd.backups.contents import Contents, SnapshotContents
 from nornir_etcd.backups.encryption import IDENTITY_SETTING, identities_in
 from nornir_etcd.backups.folder import file_errors
 from nornir_etcd.backups.snapshot import Snapshot, file_status, open_snapshot, unpack_snapshot
@@ -113,14 +113,17 @@ def identities_of(nr: Nornir | None, overrides: Mapping[str, str]) -> list[Any]:
 
 def _count_snapshot(snapshot: Snapshot, name: str, taken_at: datetime, begin: _ProgressFactory) -> UsageReport:
     contents = SnapshotContents(snapshot, begin(snapshot.size))
+    return count_contents(contents, source=name, live=False, taken_at=taken_at)
+
+
+def count_contents(contents: Contents, **source: Any) -> UsageReport:
+    """Return what fills a database, with advice. `source` has the fields of the report that describe what was read."""
     usage = UsageTally(contents, contents.prefixes).report(
-        source=name,
-        live=False,
-        taken_at=taken_at,
         revision=contents.revision,
         last_revision=contents.revision,
         compact_revision=contents.compact_revision,
         db_size=contents.size,
         lease_count=contents.lease_count,
+        **source,
     )
     return with_advice(usage)

@@ -221,6 +221,16 @@ def test_metrics_have_a_limited_number_of_series_and_mark_estimates() -> None:
     assert {sample.labels["estimated"] for sample in series["resource_former_bytes"]} == {"true"}
 
 
+def test_the_snapshot_of_a_member_has_no_estimates() -> None:
+    keys = objects("pods/shop/", 10, MIB, revisions=3)
+    for is_live_snapshot in (False, True):
+        report = report_of(counted(keys, live=True, is_live_snapshot=is_live_snapshot))
+        assert ("~20" in printed(report)) != is_live_snapshot
+        assert ("~20" in RENDERERS[".html"](report)) != is_live_snapshot
+        assert ('estimated="true"' in RENDERERS[".prom"](report)) != is_live_snapshot
+        assert 'source="backup"' not in RENDERERS[".prom"](report)
+
+
 @pytest.mark.parametrize("suffix", RENDERERS)
 def test_an_empty_database_has_a_report(suffix: str) -> None:
     assert RENDERERS[suffix](report_of(counted([])))
