@@ -10,6 +10,7 @@ from nornir_etcd.apply.apiserver.turns import POLL_SECONDS, await_other_apiserve
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import ApplyContext, run_host_steps
 from nornir_etcd.apply.trial_start.run import FRESH_SECONDS, try_starts
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.member_state import known_status
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
@@ -28,6 +29,7 @@ from nornir_etcd.plan.deployment.images import image_difference, image_remedy
 from nornir_etcd.plan.deployment.rolling_restart import move_leader_first, restart_refusals
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.gate import apiservers
+from nornir_etcd.plan.gate.dangers import gate_facts
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.gate.start import starts_to_try
 from nornir_etcd.plan.gate.steps import ask_gate, wave_questions, wave_refusal
@@ -101,12 +103,12 @@ def needs_new_observation(wave: Sequence[Step], observation: ClusterObservation)
     return any(step.action.disturbance for step in wave) and quorum_member_list(observation) is not None
 
 
-def observe_again(context: ApplyContext, *, deep: bool = False) -> tuple[ClusterObservation, ClusterState]:
+def observe_again(context: ApplyContext, facts: Fact = Fact.GATE) -> tuple[ClusterObservation, ClusterState]:
     """Observe the cluster for the gate. Return the observation, and the cluster state that follows from it."""
-    observation = observe_for_gate(context.nr, context.cluster, deep=deep)
+    observation = observe_for_gate(context.nr, context.cluster, facts)
     if needs_snapshots(cluster_state(context.cluster, observation)):
         compared = with_snapshot_hashes(context.nr, context.cluster, observation)
-        observation = _with_hashes_of(compared, observe_for_gate(context.nr, context.cluster, deep=deep))
+        observation = _with_hashes_of(compared, observe_for_gate(context.nr, context.cluster, facts))
     context.announce("observed")
     return observation, cluster_state(context.cluster, observation)
 
@@ -127,9 +129,11 @@ def _observe_before_step(context: ApplyContext, step: Step, earlier: ClusterObse
 
     An API server that does not come back in time only blocks the step if no other one is ready.
     """
+    facts = gate_facts(step.action.disturbance)
     # It may take the members' hashes to tell whose data a CORRUPT alarm is about.
-    deep = step.action in MAINTENANCE_ACTIONS or bool(corrupt_alarms(earlier.endpoints.values()))
-    observation, state = observe_again(context, deep=deep)
+    if step.action in MAINTENANCE_ACTIONS or corrupt_alarms(earlier.endpoints.values()):
+        facts |= Fact.DEEP
+    observation, state = observe_again(context, facts)
     if not apiservers.stops_an_apiserver([step], state):
         return observation
     is_restarted = step.action in apiservers.APISERVER_RESTARTS
@@ -139,7 +143,7 @@ def _observe_before_step(context: ApplyContext, step: Step, earlier: ClusterObse
         latest = await_api(context.nr, context.desired, Plan(((step,),)), latest)
     if latest.taken_at == observation.taken_at:
         return latest
-    return observe_readiness(context.nr, observe_again(context, deep=deep)[0])
+    return observe_readiness(context.nr, observe_again(context, facts)[0])
 
 
 def await_api(nr: Nornir, desired: DesiredState, planned: Plan, observation: ClusterObservation) -> ClusterObservation:

@@ -41,6 +41,7 @@ from nornir_etcd.apply.steps import ApplyContext, run_controller_step, run_host_
 from nornir_etcd.apply.stops import Stop, run_to_end
 from nornir_etcd.apply.trial_start.first import first_start_refusal
 from nornir_etcd.apply.turns import changes_member, stop_before, stop_within, turn_host
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state
@@ -321,7 +322,7 @@ def plan_and_run_rollback(context: ApplyContext, failed: Step, applied: Applied,
         The reason why a rollback was not attempted, in one line; otherwise an empty string.
     """
     rolls_back = _can_roll_back(failed)
-    observation, state = observe_again(context, deep=rolls_back)
+    observation, state = observe_again(context, Fact.GATE | Fact.DEEP if rolls_back else Fact.GATE)
     steps: Step | tuple[Step, ...] | str
     if failed.action is Action.MOVE_MEMBER:
         steps = moves.undo_move(state, failed.host)

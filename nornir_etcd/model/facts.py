@@ -55,7 +55,7 @@ class Fact(Flag):
     INSTALLED = IMAGES | PACKAGES
     """What a task needs to know before it changes a host."""
     GATE = IMAGES | KEYS | START | BOOT | KUBELET | SPACE | TOOLS | PEERS
-    """What the safety checks need. They refuse to judge an observation that lacks any of it."""
+    """What the safety checks need before a member stops. They refuse an observation that lacks any of it."""
     HOST = GATE | PACKAGES
     """All that the script on a host shows about the host."""
     DEEP = HANDSHAKES | LOGS | AUTH | METRICS | HASHES

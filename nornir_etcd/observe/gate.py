@@ -29,17 +29,17 @@ They try every 100 ms (DialRetryFrequency in server/etcdserver/api/rafthttp/tran
 """
 
 
-def observe_for_gate(nr: Nornir, cluster: Cluster, *, deep: bool = False, ssh: bool = True) -> ClusterObservation:
+def observe_for_gate(nr: Nornir, cluster: Cluster, facts: Fact = Fact.GATE, *, ssh: bool = True) -> ClusterObservation:
     """Observe a cluster with the links between its members, and with the members that are not in the inventory.
 
     Args:
         nr: Nornir with exactly the hosts of the cluster.
         cluster: the cluster.
-        deep: also read the metrics, the probes and the hashes.
+        facts: what to read besides the metrics.
         ssh: whether to read the hosts.
     """
-    observation = observe(nr, cluster, Fact.GATE | Fact.DEEP if deep else Fact.GATE, ssh=ssh)
-    if not deep:
+    observation = observe(nr, cluster, facts, if_degraded=Fact.GATE, ssh=ssh)
+    if Fact.METRICS not in facts:
         observation = _add_metrics(nr, cluster, observation)
     if _lacks_connection(observation):
         time.sleep(RECONNECT_SECONDS)

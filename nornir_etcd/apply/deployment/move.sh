@@ -21,8 +21,8 @@ archive() { [ ! -e "$1" ] || rename "$1" "$2"; }
 # leave_pod MANIFEST UNIT AWAITING: removes the manifest, so that the kubelet stops the Pod. From then on, a reboot
 # starts the service. AWAITING is a script that waits until the Pod has stopped.
 leave_pod() {
+    attempt "$2" systemctl --quiet enable --no-reload "$2"
     attempt "$2" systemctl daemon-reload
-    attempt "$2" systemctl --quiet enable "$2"
     persist /etc/systemd/system/*.wants
     attempt "$1" rm -f "$1"
     persist "${1%/*}/"

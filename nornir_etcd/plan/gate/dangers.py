@@ -53,9 +53,17 @@ BOOT = "the start at boot"
 API = "API servers"
 
 
+def gate_facts(disturbance: Disturbance | None) -> Fact:
+    """Return the facts to read before a disturbance. If the member keeps running, its next start does not matter.
+
+    A hand-over needs them all, because it prepares a stop, and the steps up to that use its observation.
+    """
+    return Fact.PEERS | Fact.SPACE if disturbance in {"pause", "take-over"} else Fact.GATE
+
+
 def unread_facts(question: Question) -> Objection | None:
     """Object if the observation lacks facts that the other checks need. They might take them for absent."""
-    if missing := Fact.GATE & ~question.state.observation.facts:
+    if missing := gate_facts(question.disturbance) & ~question.state.observation.facts:
         names = ", ".join(str(fact.name).lower() for fact in missing)
         return Objection(f"the safety checks need facts that were not read: {names}", "report this bug", "unclear")
     return None

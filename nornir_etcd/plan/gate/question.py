@@ -64,7 +64,7 @@ class Question:
 
     Attributes:
         disturbance: what would happen to the member.
-        state: the state of the member's cluster, from a new observation with `Fact.GATE`.
+        state: the state of the member's cluster, from a new observation with `dangers.gate_facts`.
         host: the name of the member's host. A member that is removed may have no host in the inventory.
         member_id: the member's ID, if the host's peer URL does not identify the member.
         together: the hosts of other members of the cluster that stop at the same time.

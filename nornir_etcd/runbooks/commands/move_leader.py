@@ -30,7 +30,7 @@ def move_leader_command(*, nr: Nornir, leader: str | Host | None, hosts: object)
         surveys=choose_leaders,
         plans=Planner(
             plan_leader,
-            needs=Fact.GATE,
+            needs=Fact.PEERS | Fact.SPACE | Fact.TOOLS,
             independent_of=SHORT_STOPS | ROLLOUTS,
             refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER),
             needs_hosts=False,

@@ -69,7 +69,7 @@ class Ground:
         monkeypatch.setattr(steps, "FUNCTIONS", dict.fromkeys(Action, self.carry_out))
         monkeypatch.setattr(steps, "container_log", self.container_log)
 
-    def observe(self, _nr: object, _cluster: object, **_: object) -> ClusterObservation:
+    def observe(self, *_: object, **__: object) -> ClusterObservation:
         return self.world.observe()
 
     @staticmethod

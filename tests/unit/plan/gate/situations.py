@@ -173,8 +173,13 @@ SITUATIONS = {
     "healthy": Situation(None, observed, ""),
     "a fact was not read": Situation(
         dangers.unread_facts,
-        lambda world: replace(observed(world), facts=Fact.ALL & ~Fact.START),
+        lambda world: replace(observed(world), facts=Fact.ALL & ~Fact.PEERS),
         f"{ABSENT} hand-over take-over",
+    ),
+    "the next start was not read": Situation(
+        dangers.unread_facts,
+        lambda world: replace(observed(world), facts=Fact.PEERS | Fact.SPACE),
+        "restart offline readdress wipe remove hand-over machine",
     ),
     "no read is answered": Situation(voters.without_quorum, _without_leader, f"{ABSENT} hand-over take-over"),
     "two member lists": Situation(
