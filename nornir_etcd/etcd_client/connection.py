@@ -172,6 +172,9 @@ def _channel_options(connect_timeout: float, server_name: str | None) -> list[tu
         # the measured bandwidth.
         ("grpc.http2.bdp_probe", 0),
         ("grpc.http2.lookahead_bytes", LOOKAHEAD_BYTES),
+        # The thread that reads a stream also receives it (grpc.experimental.ChannelOptions). A snapshot has a message
+        # for every 32 KiB, and passing each between two threads takes over a third of the CPU time of receiving it.
+        ("SingleThreadedUnaryStream", 1),
     ]
     if server_name:
         options.append(("grpc.ssl_target_name_override", server_name))

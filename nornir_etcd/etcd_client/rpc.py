@@ -6,6 +6,7 @@ Every function calls one member. A call fails at once if the connection is down,
 from __future__ import annotations
 
 import time
+from contextlib import closing
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from nornir_etcd.etcd.answers import Alarm, HashKv, MemberInfo, MemberList, MemberStatus
@@ -333,12 +334,13 @@ def snapshot(client: MultiEndpointEtcd3Client, *, timeout: float, size: int = 0)
     timer = StallTimer(timeout, stream.cancel)
     remaining = None
     try:
-        for answer in stream:
-            if answer.blob:
-                timer.stop()
-            remaining = answer.remaining_bytes
-            yield answer
-            timer.start()
+        with closing(read_stream(stream)) as answers:
+            for answer in answers:
+                if answer.blob:
+                    timer.stop()
+                remaining = answer.remaining_bytes
+                yield answer
+                timer.start()
     except grpc.RpcError as error:
         if timer.has_expired:
             cause = explain_rpc_error("DEADLINE_EXCEEDED", "", endpoint=client.endpoint_in_use.netloc, timeout=timeout)
@@ -349,7 +351,6 @@ def snapshot(client: MultiEndpointEtcd3Client, *, timeout: float, size: int = 0)
         raise cause if remaining is None else _broken_snapshot_error(cause, remaining, limit) from error
     finally:
         timer.close()
-        stream.cancel()
 
 
 def _broken_snapshot_error(cause: EtcdError, remaining: int, limit: str) -> EtcdError:
@@ -397,6 +398,23 @@ def start_call(kind: Any, path: str, timeout: float, **fields: Any) -> Any:
         f"/etcdserverpb.{path}", request_serializer=request.SerializeToString, response_deserializer=response.FromString
     )
     return method(request(**fields), timeout=timeout)
+
+
+def read_stream(stream: Any) -> Generator[Any]:
+    """Yield the responses of a streaming call. Close the generator to end the call early."""
+    import grpc  # noqa: PLC0415 - see `call_etcd`
+
+    try:
+        yield from stream
+    except GeneratorExit, grpc.RpcError:
+        stream.cancel()
+        # With SingleThreadedUnaryStream (see `connection`), gRPC keeps the socket open until the last events of a call
+        # are taken, and has no public way to take them. After an exception from a signal, it has freed their queue.
+        while stream._state.due:  # noqa: SLF001
+            stream._consume_next_event()  # noqa: SLF001
+        raise
+    finally:
+        stream.cancel()
 
 
 def explain_error(client: MultiEndpointEtcd3Client, error: Any, timeout: float) -> EtcdError:

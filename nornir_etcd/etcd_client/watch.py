@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from nornir_etcd.etcd_client.rpc import ALL_KEYS, explain_error, start_call
+from nornir_etcd.etcd_client.rpc import ALL_KEYS, explain_error, read_stream, start_call
 from nornir_etcd.exceptions import EtcdRefused
 from nornir_etcd.model.activity.member import WrittenKey
 
@@ -24,7 +24,7 @@ def sample_writes(client: MultiEndpointEtcd3Client, *, seconds: float) -> list[W
     """
     import grpc  # noqa: PLC0415 - importing gRPC costs 0.1 s of CPU
 
-    stream = start_call(client.channel.unary_stream, "Watch/Watch", seconds, create_request=ALL_KEYS)
+    stream = read_stream(start_call(client.channel.unary_stream, "Watch/Watch", seconds, create_request=ALL_KEYS))
     writes: list[WrittenKey] = []
     received_bytes = 0
     try:
@@ -39,5 +39,5 @@ def sample_writes(client: MultiEndpointEtcd3Client, *, seconds: float) -> list[W
         if not writes:
             raise explain_error(client, error, seconds) from error
     finally:
-        stream.cancel()
+        stream.close()
     return writes
