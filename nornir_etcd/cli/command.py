@@ -40,7 +40,9 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-_SHORT_RUNS = ("nornir_etcd.runbooks.verify", "nornir_etcd.runbooks.deploy")
+_SHORT_RUNS = tuple(
+    f"nornir_etcd.runbooks.{name}" for name in ("verify", "deploy", "backup", "certs_status", "members_status")
+)
 """Commands that read all hosts, and often nothing else. For them, the time of a login matters."""
 _CHANGING_COMMANDS = {
     "init",
