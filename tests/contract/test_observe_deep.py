@@ -223,9 +223,9 @@ def measured_with(
     """Observe as verify does. `before_deep` gets the kept sessions after the first scrapes."""
     query_deeper = observing._query_deeper
 
-    def deeper(*arguments: Any) -> Any:
-        before_deep(arguments[-1])
-        return query_deeper(*arguments)
+    def deeper(*arguments: Any, **keywords: Any) -> Any:
+        before_deep(keywords["kept"])
+        return query_deeper(*arguments, **keywords)
 
     unread = Unknown("these members have no hosts")
     monkeypatch.setattr(

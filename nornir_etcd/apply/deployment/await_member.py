@@ -69,6 +69,9 @@ ERROR_LINES = 3
 LAST_LINES = 17
 _ERROR_LINE = r'"level":"(?:error|dpanic|panic|fatal)"'
 """The pattern of an error line in etcd's log, which is zap's JSON (--log-format=json is the default)."""
+LOG_REPEAT_SECONDS = 0.5
+MAX_LOG_REPEATS = 3
+"""How often the empty log of a restarted container is read again."""
 LOG_DEADLINE_SECONDS = 15.0
 NO_KUBELET = "no kubelet runs on the host"
 _REQUIRE_KUBELET = f"{{ daemon_pids kubelet | grep -q . || echo '{NO_KUBELET}' >&2; exit 1; }}"
@@ -374,12 +377,22 @@ def container_log(task: Task, cluster: Cluster) -> Result:
     Raises:
         RemoteError: the host could not be read or changed.
     """
-    host: HostObservation = observe_host(task, cluster, Fact.GATE).result
-    member = MemberState.of(cluster.member(task.host.name), host)
-    log = read_container_log(task.host, task.nornir.config, member, host, LOG_LINES)
-    lines = truncated_lines(log) if log else []
+    member, lines = _read_newest_log(task, cluster)
+    for _ in range(MAX_LOG_REPEATS):
+        # A member that keeps crashing may have been started again a moment ago, and have logged nothing yet.
+        if lines or not (member.host.container and member.host.container.attempt):
+            break
+        time.sleep(LOG_REPEAT_SECONDS)
+        member, lines = _read_newest_log(task, cluster)
     unnamed = rejected_peer_addresses(lines)
     return Result(task.host, result=_explaining_lines(lines), unnamed=unnamed, denial=member.selinux_fault)
+
+
+def _read_newest_log(task: Task, cluster: Cluster) -> tuple[MemberState, list[str]]:
+    host: HostObservation = observe_host(task, cluster, Fact.BOOT).result
+    member = MemberState.of(cluster.member(task.host.name), host)
+    log = read_container_log(task.host, task.nornir.config, member, host, LOG_LINES)
+    return member, truncated_lines(log) if log else []
 
 
 def _explaining_lines(lines: list[str]) -> list[str]:
