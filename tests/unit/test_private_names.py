@@ -21,10 +21,13 @@ from tests.unit.program import ROOT
 
 OWNERS = {
     "_client": "distributed",
+    "_consume_next_event": "grpc",
     "_exit": "os",
     "_futures": "distributed",
     "_max_workers": "concurrent",
     "_mp_context": "concurrent",
+    "_send_user_message": "paramiko",
+    "_state": "grpc",
     **dict.fromkeys(("_asdict", "_field_defaults", "_fields", "_replace"), "collections"),
 }
 """The module that defines each private attribute of other objects than `self`. The source does not show their types."""
@@ -147,7 +150,7 @@ def test_dependency_with_private_names_in_use_has_an_upper_bound() -> None:
         ("from rich.table import Table\nclass A(Table):\n def f(self): self._expand", {("rich", "_expand")}),
         ("from rich.table import Table\nclass A(Table):\n def _own(self): self._own()", set()),
         ("executor._client", {("distributed", "_client")}),
-        ("getattr(channel, '_state', None)", {(UNKNOWN, "_state")}),
+        ("getattr(channel, '_hidden', None)", {(UNKNOWN, "_hidden")}),
         ("import _thread\nos._exit(row._replace().__doc__)", set()),
     ],
 )

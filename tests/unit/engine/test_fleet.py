@@ -69,7 +69,7 @@ def clusters(monkeypatch: pytest.MonkeyPatch) -> Clusters:
     found = Clusters()
     monkeypatch.setattr(one_cluster, "run_cluster", found.run)
     # `usage` has a sequence of its own, in which the report takes the place of the situation.
-    monkeypatch.setattr(live_usage, "read_cluster", lambda *arguments, **_: found.run(*arguments))
+    monkeypatch.setattr(live_usage, "read_cluster", lambda *arguments: found.run(*arguments[:4]))
     monkeypatch.setattr(live_usage, "cluster_report", lambda _, progress: progress.situation)
     monkeypatch.setattr(live_usage, "_live_usage", lambda _: None)
     return found
