@@ -115,7 +115,7 @@ def _election_changes(flags: Mapping[str, str]) -> FlagChanges:
         return {}
     heartbeat_ms, election_ms = map(int, times)
     is_valid = 5 * heartbeat_ms <= election_ms <= MAX_ELECTION_MS
-    return QUICK_ELECTION if is_valid else {}
+    return {**QUICK_ELECTION} if is_valid else {}
 
 
 def _with_flags(invocation: Invocation, changes: FlagChanges) -> Invocation:
