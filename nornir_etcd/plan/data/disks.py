@@ -1,5 +1,6 @@
 """Chooses the disk from which a cluster without a quorum is rebuilt, and describes the disks that are left."""
 
+from collections import defaultdict
 from collections.abc import Iterator
 from datetime import timedelta
 from typing import NamedTuple
@@ -16,6 +17,8 @@ from nornir_etcd.unknown import Unknown
 
 _MAX_SHOWN_WRITES = 20
 """Maximum number of uncommitted writes that are shown."""
+_FIRST_LEADERS_TERM = 2
+"""etcd gives term 1 to the entries with which it begins a log by itself."""
 
 
 class Recovery(NamedTuple):
@@ -81,9 +84,19 @@ def members_with_data(state: ClusterState, recovery: Recovery) -> list[MemberSta
 
 
 def startable_members(state: ClusterState, recovery: Recovery) -> list[MemberState]:
-    """Return the members that could start with their own data."""
-    damaged = {source.member.name for source in source_disks(state, recovery) if source.disk.log.damage}
-    return [member for member in members_with_data(state, recovery) if member.name not in damaged]
+    """Return the members that could start together, each with the data that it had.
+
+    An etcd that starts after its data was deleted writes a new log. That log has no entry of a leader, or belongs to a
+    new cluster. Such a member has forgotten the writes that it acknowledged, so it does not count.
+    """
+    logs = {source.member.name: source.disk.log for source in source_disks(state, recovery)}
+    had_leader = any(log.term >= _FIRST_LEADERS_TERM for log in logs.values())
+    unusable = {name for name, log in logs.items() if log.damage or (had_leader and log.term < _FIRST_LEADERS_TERM)}
+    clusters: defaultdict[int, list[MemberState]] = defaultdict(list)
+    for member in members_with_data(state, recovery):
+        if member.name not in unusable and not isinstance(member.data, Unknown):
+            clusters[member.data.cluster_id].append(member)
+    return max(clusters.values(), key=len, default=[])
 
 
 def disk_lines(state: ClusterState, recovery: Recovery) -> Iterator[str]:

@@ -143,6 +143,27 @@ def test_members_that_could_be_started_are_started_instead() -> None:
     assert found.refusals == (Refused("recover.needless", "example", "(master-1, master-2)", "`nornir-etcd deploy`"),)
 
 
+@pytest.mark.parametrize(("term", "index"), [(0, 0), (1, 3)], ids=["joining", "bootstrapping"])
+def test_a_member_that_has_begun_a_new_log_has_not_kept_its_data(term: int, index: int) -> None:
+    world = lost(3, 1, 2)
+    found = planned(world, {1: disk(world, 4, 31), 2: disk(world, term, index, uncommitted=())})
+    assert not found.refusals
+    assert [step.host for step in found.steps if step.action.value == "rebuild-data"] == ["master-1"]
+
+
+def test_members_that_never_had_a_leader_are_started() -> None:
+    world = lost(3, 1, 2)
+    found = planned(world, {1: disk(world, 1, 3), 2: disk(world, 1, 3)})
+    assert [refusal.code for refusal in found.refusals] == ["recover.needless"]
+
+
+def test_members_of_different_clusters_are_no_quorum() -> None:
+    world = lost(3, 1, 2)
+    world[2].data = DataDirectory("member", 5, 7)
+    found = planned(world, {1: disk(world, 4, 31), 2: disk(world, 2, 5, cluster_id=7)})
+    assert [refusal.code for refusal in found.refusals] == ["recover.mixed_disks"]
+
+
 def test_members_that_an_interrupted_run_has_stopped_are_started_again_if_they_are_a_quorum() -> None:
     """Otherwise deploy would refuse to start them because of the interrupted run, and recover because of the quorum."""
     world = lost(3, 1, 2)
