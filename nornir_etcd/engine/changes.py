@@ -54,7 +54,7 @@ from nornir_etcd.plan.access import tls_refusal
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.incidents import find_incidents
 from nornir_etcd.plan.outcome import harm, is_repeated, no_progress_reason
-from nornir_etcd.plan.planner import Planner
+from nornir_etcd.plan.planner import Planner, guard_refusals
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.targets import with_targets
 from nornir_etcd.plan.upgrade.rollback import manual_rollback_advice
@@ -139,7 +139,7 @@ class ChangeRunner:
         desired = situation.desired
         observation = situation.observation
         if situation.blocked:
-            planned = Plan(refusals=situation.blocked)
+            planned = Plan(refusals=(*guard_refusals(self.planner, desired, situation.state), *situation.blocked))
         else:
             planned = plan_with_readiness(self.planner, situation, has_begun=has_begun)
         pods = {member.name for member in situation.cluster.members if not member.deploy_mode.uses_host_binaries}

@@ -51,7 +51,7 @@ class Situation:
         observation: the state of hosts and members.
         desired: the expected state.
         given: the expected cluster before `with_host_details` has added facts from its hosts.
-        blocked: refusals from the command's `reads`. If there are any, the planner is not called.
+        blocked: refusals from the command's `reads`. If there are any, only the planner's guards are called.
         notes: notes for the operator from the command's `reads` and `asks`.
         keeps_releases: whether the checks accept the previous release on a member that is not upgraded yet.
         is_maintained: whether the run does all maintenance that it can, so that the checks must not advise it.

@@ -68,13 +68,12 @@ def plan(planner: Planner, desired: DesiredState, observation: ClusterObservatio
     state = cluster_state(desired.cluster, observation)
     if planner.changes_cluster and (refusal := outdated_refusal(store, state.name, state.members[0].settings)):
         return Plan(refusals=(refusal,), final=True)
-    if planner.covers_cluster:
-        desired = desired._replace(scope=frozenset(member.name for member in state.members))
+    desired = _with_scope(planner, desired)
     unfinished = unfinished_work(state, rotation_phase(desired.cluster, store, observation))
     resumes = any(found.work in SHORT_STOPS and found.work in planner.continues for found in unfinished)
     if resumes and (resumed := _plan_missing_starts(state, desired.scope)):
         return resumed
-    if refusals := tuple(refusal for guard in planner.refuses for refusal in guard(desired, state)):
+    if refusals := guard_refusals(planner, desired, state):
         return Plan(refusals=refusals, final=True)
     if waiting := _work_in_the_way(planner, unfinished, state):
         return Plan(refusals=(waiting.refusal(state.name),), final=True)
@@ -82,6 +81,18 @@ def plan(planner: Planner, desired: DesiredState, observation: ClusterObservatio
         return Plan(refusals=(*unreadable, *_suggest_readable_hosts(planner, desired, state, store)))
     planned = _explain_lost_quorum(planner.decides(desired, state, store), planner, unfinished)
     return _gate_and_complete(planned, planner, desired, state)
+
+
+def guard_refusals(planner: Planner, desired: DesiredState, state: ClusterState) -> tuple[Refusal, ...]:
+    """Return the refusals of a command's guards. They need none of its inputs, such as the backup to restore."""
+    desired = _with_scope(planner, desired)
+    return tuple(refusal for guard in planner.refuses for refusal in guard(desired, state))
+
+
+def _with_scope(planner: Planner, desired: DesiredState) -> DesiredState:
+    if planner.covers_cluster:
+        return desired._replace(scope=frozenset(member.name for member in desired.cluster.members))
+    return desired
 
 
 def _gate_and_complete(planned: Plan, planner: Planner, desired: DesiredState, state: ClusterState) -> Plan:

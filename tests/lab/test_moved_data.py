@@ -114,7 +114,7 @@ def test_a_lost_quorum_is_rebuilt_from_the_data_that_was_in_use(workspace: Works
 
 
 def test_data_that_was_moved_after_adopt_is_not_looked_for_at_its_former_path(workspace: Workspace) -> None:
-    done(workspace.run("backup", "create"))  # Without a backup, `restore` would refuse for that reason.
+    assert not list(workspace.directory.glob("backups/*/*")), "`restore` must name the path even without a backup"
     for node in FOLDERS:
         vary(workspace, node, etcd_data_dir=None)
     expected = Mentions("node-3:", "etcd_data_dir", "/var/lib/etcd", "/data/ssd/etcd")
