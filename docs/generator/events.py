@@ -26,7 +26,7 @@ KINDS: Final = {
     "if the run may change it.",
     "observed": "Hosts and members were read.",
     "planned": "The plan is ready. `steps` has the IDs of its steps. `status` is `refused` if it was refused.",
-    "notice": "`text` is something that you should know before the first step.",
+    "notice": "`text` is something that you should know at once, such as the reason for a long wait.",
     "locked": "The cluster is locked for this run, which now reads it and plans again.",
     "wave-started": "A wave begins: steps that run in parallel.",
     "step-started": "The step `step` begins on `host`.",

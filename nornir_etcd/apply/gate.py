@@ -3,10 +3,9 @@
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 
-from nornir.core import Nornir
-
-from nornir_etcd.apply.apiserver.turns import POLL_SECONDS, await_other_apiservers
+from nornir_etcd.apply.apiserver.turns import await_apiservers
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import ApplyContext, run_host_steps
 from nornir_etcd.apply.trial_start.run import FRESH_SECONDS, try_starts
@@ -16,12 +15,10 @@ from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state, quorum_member_list
 from nornir_etcd.observe.apiserver import observe_readiness
-from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.gate import observe_for_gate
 from nornir_etcd.observe.snapshots import with_snapshot_hashes
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.availability import Availability
-from nornir_etcd.plan.apiserver.reliance import apiservers_failing_without
+from nornir_etcd.plan.apiserver.reliance import apiservers_failing_without, apiservers_starting_beside
 from nornir_etcd.plan.corruption import corrupt_alarms, needs_snapshots
 from nornir_etcd.plan.data.maintenance import step_refusal
 from nornir_etcd.plan.deployment.diffs import definition_diffs
@@ -138,28 +135,14 @@ def _observe_before_step(context: ApplyContext, step: Step, earlier: ClusterObse
         return observation
     is_restarted = step.action in apiservers.APISERVER_RESTARTS
     host = step.host if is_restarted else min(apiservers_failing_without(state, {step.host}))
-    latest, awaited = await_other_apiservers(context.nr, context.cluster, host, observation)
-    if not awaited:
-        latest = await_api(context.nr, context.desired, Plan(((step,),)), latest)
+    starting = partial(apiservers_starting_beside, host)
+    latest = await_apiservers(context.nr, context.cluster, observation, starting, context.announce)
+    if not starting(cluster_state(context.cluster, latest)):
+        lacking = partial(apiservers.lacking_apiservers, Plan(((step,),)), context.desired)
+        latest = await_apiservers(context.nr, context.cluster, latest, lacking, context.announce)
     if latest.taken_at == observation.taken_at:
         return latest
     return observe_readiness(context.nr, observe_again(context, facts)[0])
-
-
-def await_api(nr: Nornir, desired: DesiredState, planned: Plan, observation: ClusterObservation) -> ClusterObservation:
-    """Wait until enough API servers are ready for a plan: one may still be starting after its member's restart.
-
-    The observation must include the API servers' readiness. Return the latest one, even if the time has run out.
-    """
-    cluster = desired.cluster
-    deadline = time.monotonic() + cluster.members[0].settings.etcd_health_timeout
-    while apiservers.api_refusal(planned, desired, state := cluster_state(cluster, observation)):
-        availability = Availability.of(state)
-        if availability.lists.keys() <= observation.possible_apiservers or time.monotonic() >= deadline:
-            break
-        time.sleep(POLL_SECONDS)
-        observation = observe_readiness(nr, observe(nr, cluster))
-    return observation
 
 
 def lock_or_image_refusal(context: ApplyContext, wave: Sequence[Step], applied: Applied) -> Refusal | None:

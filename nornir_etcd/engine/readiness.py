@@ -1,8 +1,9 @@
 """Asks the API servers whether they are ready, but only if a plan depends on that."""
 
 from dataclasses import replace
+from functools import partial
 
-from nornir_etcd.apply.gate import await_api
+from nornir_etcd.apply.apiserver.turns import await_apiservers
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.observe.apiserver import observe_readiness
 from nornir_etcd.plan.gate import apiservers
@@ -23,7 +24,8 @@ def plan_with_readiness(planner: Planner, situation: Situation, *, has_begun: bo
         return planned
     asked = observe_readiness(situation.nr, situation.observation)
     if not situation.run.dry_run:  # An interrupted run may have left an API server starting.
-        asked = await_api(situation.nr, desired, planned, asked)
+        lacking = partial(apiservers.lacking_apiservers, planned, desired)
+        asked = await_apiservers(situation.nr, desired.cluster, asked, lacking, situation.announce)
     observation = replace(
         situation.observation,
         has_readiness=True,

@@ -20,7 +20,7 @@ Boundary = Literal[
     "cluster-sent",
     "observed",
     "planned",  # `status` is refused or empty.
-    "notice",  # `text` is what the operator should know before the first step.
+    "notice",  # `text` is what the operator should know at once, such as the reason for a long wait.
     "locked",  # The cluster is locked for this run, which now observes and plans again.
     "wave-started",  # `status` is must-finish once a signal no longer stops the run; otherwise empty.
     "step-started",

@@ -19,6 +19,7 @@ from nornir_etcd.apply.nodes.marker import MARKER
 from nornir_etcd.engine.changes import STOPPED_NOTE
 from nornir_etcd.lab.provision import PAUSE_IMAGE
 from nornir_etcd.model.node import CORDON_ANNOTATION
+from nornir_etcd.runbooks.custom.turns import AWAIT_APISERVER
 from nornir_etcd.tasks import shell
 from nornir_etcd.testing import lab_for_tests, need_root, require_own_pid_namespaces
 from tests.kubernetes.plane import COMMAND_TIMEOUT, HOSTS, Plane, eventually
@@ -326,6 +327,10 @@ def test_a_turn_waits_for_an_api_server_that_is_late_and_is_refused_if_it_stays_
     def signal_apiserver(name: str) -> None:
         plane.lab.run("node-3", f"pkill -{name} -x kube-apiserver")
 
+    def waits(cluster: dict[str, Any]) -> list[str]:
+        steps = [step for step in cluster["plan"] if AWAIT_APISERVER in step["id"]]
+        return [step["status"] for step in steps if "host-3" in step["reason"]]
+
     def delay_apiserver() -> None:
         """The gate looks twice, and each look waits 5 s for an answer."""
         signal_apiserver("STOP")
@@ -354,6 +359,7 @@ def test_a_turn_waits_for_an_api_server_that_is_late_and_is_refused_if_it_stays_
     try:
         waited = call(plane, late)
         assert (refusals(waited), steps(waited)) == ([], ["cordon", "drain", "shell", "uncordon"])
+        assert waits(waited) == ["done", "done"]
         refused = call(plane, down, hosts=None, overrides={"etcd_health_timeout": "15"})
         with pytest.raises(nornir_etcd.RunInterrupted) as interrupted:
             call(plane, impatient)
@@ -361,7 +367,7 @@ def test_a_turn_waits_for_an_api_server_that_is_late_and_is_refused_if_it_stays_
         signal_apiserver("CONT")
     stopped = interrupted.value.report.clusters[0]
     assert (list(stopped.refusals), STOPPED_NOTE in stopped.notes) == ([], True)
-    assert refusals(refused) == ["turn.other_down"]
+    assert (refusals(refused), waits(refused)[-1]) == (["turn.other_down"], "skipped")
     assert STOPPED_NOTE not in refused["notes"]
     assert_only_cordoned(plane)
 

@@ -1,43 +1,48 @@
 """Waits so that only one API server is down at a time, even if an interrupted run has left one restarting."""
 
 import time
+from collections.abc import Callable, Collection
 
 from nornir.core import Nornir
 
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation
-from nornir_etcd.model.state import cluster_state
+from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.observe.apiserver import observe_readiness
 from nornir_etcd.observe.cluster import observe
-from nornir_etcd.plan.apiserver.reliance import is_apiserver_starting
+from nornir_etcd.report.events import Announcer
 
 POLL_SECONDS = 2.0
 """Seconds between two observations."""
+QUIET_SECONDS = 10
+"""A shorter wait is usual after a member's restart, and needs no notice."""
 
 
-def await_other_apiservers(
-    nr: Nornir, cluster: Cluster, host: str, observation: ClusterObservation
-) -> tuple[ClusterObservation, list[str]]:
-    """Wait for the API servers that are restarting on other hosts, unless this host's API server is down anyway.
+def await_apiservers(
+    nr: Nornir,
+    cluster: Cluster,
+    observation: ClusterObservation,
+    awaited: Callable[[ClusterState], Collection[str]],
+    announce: Announcer,
+) -> ClusterObservation:
+    """Wait for API servers, and return the latest observation, even if the time has run out.
 
     Args:
         nr: Nornir with exactly the hosts of the cluster.
         cluster: the cluster.
-        host: the host whose API server is stopped next.
-        observation: a new observation.
-
-    Returns:
-        The latest observation, including the API servers' readiness, and the hosts whose API server is still down.
+        observation: a new observation. The API servers' readiness is added, if it lacks that.
+        awaited: returns the hosts whose API server is still needed, and not ready.
+        announce: gets a notice if the wait is long. It is no step, because the operator may have reviewed the plan.
     """
-    deadline = time.monotonic() + cluster.member(host).settings.etcd_health_timeout
-    while True:
+    seconds = max(member.settings.etcd_health_timeout for member in cluster.members)
+    began = time.monotonic()
+    is_announced = False
+    if not observation.has_readiness:
         observation = observe_readiness(nr, observation)
-        state = cluster_state(cluster, observation)
-        restarting_hosts = [
-            member.name for member in state.members if member.name != host and is_apiserver_starting(member, state)
-        ]
-        awaited_hosts = restarting_hosts if host in observation.possible_apiservers else []
-        if not awaited_hosts or time.monotonic() >= deadline:
-            return observation, awaited_hosts
+    while (hosts := awaited(cluster_state(cluster, observation))) and time.monotonic() < began + seconds:
+        if not is_announced and time.monotonic() >= began + QUIET_SECONDS:
+            announce("notice", text=f"waiting up to {seconds} s for the API server on {', '.join(sorted(hosts))}")
+            is_announced = True
         time.sleep(POLL_SECONDS)
-        observation = observe(nr, cluster)
+        observation = observe_readiness(nr, observe(nr, cluster))
+    return observation

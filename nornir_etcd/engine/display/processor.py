@@ -131,7 +131,7 @@ class ProgressProcessor:
                 with suppress(OSError):
                     self._display.console.out(escape_controls(f"note: {event.cluster}: {event.text}"), highlight=False)
             if event.event in {"step-started", "step-finished"}:
-                self._show_user_step(event)
+                self._show_step(event)
             self._show_transfer(event)
             if event.event == "run-started":
                 self._counts.clear()
@@ -162,10 +162,10 @@ class ProgressProcessor:
             if self._transfers.pop((event.cluster, name), None):
                 self._display.show_host(name, self._doing[name])
 
-    def _show_user_step(self, event: Event) -> None:
-        """Show or remove a step of a user's runbook. The label comes from the event, because the task has none."""
+    def _show_step(self, event: Event) -> None:
+        """Show or remove a step on a host. Users' tasks have no label, and a wait has no task."""
         name = event.step.removeprefix(f"{event.host}/")
-        if not event.host or name in LABELS:
+        if not event.host:
             return
         label = escape_controls(" ".join(name.split()))
         doing = self._doing[event.host]

@@ -166,6 +166,13 @@ def is_apiserver_starting(member: MemberState, state: ClusterState) -> bool:
     return is_new or (container is not None and container.running)
 
 
+def apiservers_starting_beside(host: str, state: ClusterState) -> list[str]:
+    """Return the other hosts whose API server is starting; none if the API server of `host` is down anyway."""
+    others = [member for member in state.members if member.name != host]
+    is_up = host in state.observation.possible_apiservers
+    return [member.name for member in others if is_up and is_apiserver_starting(member, state)]
+
+
 def downtime_sentence(state: ClusterState, sole_members: Mapping[str, str]) -> str:
     """Return a sentence that says which API servers stop together with their only member, and for how long.
 

@@ -136,6 +136,13 @@ def api_refusal(planned: Plan, desired: DesiredState, state: ClusterState) -> Re
     return None
 
 
+def lacking_apiservers(planned: Plan, desired: DesiredState, state: ClusterState) -> set[str]:
+    """Return the hosts whose API server is not ready, if a plan is refused without them. They may still be starting."""
+    if api_refusal(planned, desired, state) is None:
+        return set()
+    return Availability.of(state).lists.keys() - state.observation.possible_apiservers
+
+
 def stops_an_apiserver(steps: Sequence[Step], state: ClusterState) -> bool:
     """Whether it matters for these steps which API servers are ready."""
     availability = Availability.of(state)

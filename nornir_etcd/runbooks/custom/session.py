@@ -189,9 +189,13 @@ class RunbookSession:
         A signal only counts before work that it prevents. So a runbook whose last step was running is complete.
         """
         self.end_if_failed(reading_continues=reading_continues)
-        if not self.is_cleaning_up and not self.applied.must_finish and self.run.interrupted():
+        if self.must_stop():
             self.is_stopped = True
             raise RunbookEnded
+
+    def must_stop(self) -> bool:
+        """Whether a signal ends the runbook before its next work. Clean-up and unsafe states are not left half done."""
+        return not self.is_cleaning_up and not self.applied.must_finish and self.run.interrupted()
 
     def before_change(self, what: str, *, is_own_task: bool = False) -> None:
         """Raise an error unless the runbook may now begin `what`, an operation that takes the cluster's locks.

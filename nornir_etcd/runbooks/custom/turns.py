@@ -41,13 +41,14 @@ from nornir_etcd.plan.gate.steps import wave_refusal
 from nornir_etcd.plan.outages import Outage, outage_refusal, outages
 from nornir_etcd.plan.step import Step
 from nornir_etcd.plan.turns import hand_over_steps, machine_refusal, why_not_serving
-from nornir_etcd.report.model import REBOOT
+from nornir_etcd.report.model import REBOOT, TASK, StepStatus
 from nornir_etcd.runbooks.custom.nodes import TurnNode
 from nornir_etcd.runbooks.custom.session import RunbookEnded, RunbookSession
 from nornir_etcd.runbooks.custom.steps import StepEnd, carry_out
 from nornir_etcd.runbooks.custom.tasks import TaskCall, run_task
 
 AGAIN = "run the same command again"
+AWAIT_APISERVER = "await-apiserver"
 _POLL_SECONDS = 1.0
 
 
@@ -82,14 +83,28 @@ def await_starting_apiservers(session: RunbookSession, machine: ObservedMachine,
     """Wait for the API servers that are starting on other hosts, and return the machine's latest observation.
 
     An API server becomes ready later than its member, and neither a command's step nor a killed run waits for that in
-    every case. The wait ends `etcd_health_timeout` after `since`, which is a value of `time.monotonic`. Ctrl-C during
-    the wait stops the runbook.
+    every case. The wait is a step, and ends `etcd_health_timeout` after `since`, which is a value of `time.monotonic`.
+    It never fails: the gate decides what an API server that stays down means. Ctrl-C during the wait stops the runbook.
     """
     deadline = since + session.cluster.member(machine.host).settings.etcd_health_timeout
-    while time.monotonic() < deadline and any(outage.is_starting for outage in outages_elsewhere(machine)):
+
+    def starting() -> str:
+        return ", ".join(outage.host for outage in outages_elsewhere(machine) if outage.is_starting)
+
+    def wait() -> StepEnd:
+        nonlocal machine
+        while starting() and time.monotonic() < deadline and not session.must_stop():
+            time.sleep(_POLL_SECONDS)
+            machine = machine.observed_again()
+        if starting():
+            return StepEnd(StepStatus.SKIPPED, output=f"the API server on {starting()} is still not ready")
+        return StepEnd(changed=False)
+
+    if starting() and time.monotonic() < deadline:
         session.before_work()
-        time.sleep(_POLL_SECONDS)
-        machine = machine.observed_again()
+        reason = f"wait for the API server on {starting()}, which is starting"
+        carry_out(session, session.new_step(machine.host, TASK, AWAIT_APISERVER, reason), wait)
+        session.before_work()
     return machine
 
 

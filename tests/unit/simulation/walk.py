@@ -261,7 +261,7 @@ class Walk:
 
         with (
             patch.object(gate, "observe_for_gate", observe),
-            patch.object(gate, "await_other_apiservers", lambda *_: (observe(), [])),
+            patch.object(gate, "await_apiservers", observe),
             patch.object(gate, "try_starts", lambda *_: {}),
             patch.object(first, "try_starts", lambda *_: {}),
             patch.object(gate, "run_host_steps", self._on_hosts),

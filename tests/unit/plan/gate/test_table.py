@@ -80,7 +80,7 @@ def refusal(step: Step, world: World, seen: ClusterObservation) -> str:
         patch.object(waves, "run_host_steps", on_hosts),
         patch.object(waves, "run_in_parts", in_one_part(on_hosts)),
         patch.object(gate, "run_host_steps", on_hosts),
-        patch.object(gate, "await_other_apiservers", lambda *_: (seen, [])),
+        patch.object(gate, "await_apiservers", lambda *_: seen),
         patch.object(gate, "step_refusal", lambda *_: ""),  # maintenance can wait, so it asks for more than the gate
     ):
         (report,) = run_to_end(waves.apply_in_turns(context, Plan(((step,),)), healthy(len(world.nodes)))).steps
