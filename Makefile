@@ -16,7 +16,7 @@ help:
 	@echo 'make unit        run the quick unit tests, which need no root'
 	@echo 'make test        run these, and the four runbooks on a real cluster (as root on Debian)'
 	@echo 'make faults      try every fault at every moment, every release and every kind of cluster (as root, for hours)'
-	@echo '                 in parts: PART=list shows them, PART=3,5-7 runs these, AGAIN=failed repeats; MATRIX=all for every cell'
+	@echo '                 in parts: PART=list shows them, PART=3,5-7 runs these, AGAIN=failed or all repeats; MATRIX=all for every cell'
 	@echo 'make bench       measure speed and scale, and write docs/project/performance.md (as root; its parts: BENCH=--help)'
 	@echo 'make docs        build the manual into site/; open site/index.html, which needs no network'
 	@echo 'make check       check format, lint, types and layers, and build the manual'

@@ -10,9 +10,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-AGAIN = "again"
-"""In the name of a file that has only the tests which had failed."""
-
 
 class Result(NamedTuple):
     """What one test did."""
@@ -22,6 +19,7 @@ class Result(NamedTuple):
     outcome: Literal["passed", "skipped", "failed"]
     reason: str
     commit: str
+    seconds: float
     figures: dict[str, Any]
     """What the test has counted: its `user_properties`."""
 
@@ -30,22 +28,25 @@ class Result(NamedTuple):
         return "/".join(self.test.split(".")[:2])
 
 
-def results_of_part(folder: Path) -> list[Result]:
-    """Return the latest result of each test of a part. A retry on the same commit does not hide a failure.
+def name_in_results(nodeid: str) -> str:
+    """Return what a JUnit file calls the test with this ID of pytest's."""
+    path, bracket, parameters = nodeid.partition("[")
+    return path.replace(".py::", "::").replace("/", ".").replace("::", ".") + bracket + parameters
+
+
+def latest_results(folder: Path) -> dict[str, Result]:
+    """Return the latest result of each test, by its name. A retry on the same commit does not hide a failure.
 
     Args:
-        folder: has a file for each run of the part. Their names sort by time.
+        folder: has a file for each run of pytest. Their names sort by time.
     """
     latest: dict[str, Result] = {}
     for path in sorted(folder.glob("*.xml")):
-        results = list(read_results(path))
-        if AGAIN not in path.name:  # tests may have been renamed, removed or moved to another part
-            latest = {result.test: latest[result.test] for result in results if result.test in latest}
-        for result in results:
+        for result in read_results(path):
             former = latest.get(result.test)
             if not (former and former.outcome == "failed" and former.commit == result.commit):
                 latest[result.test] = result
-    return list(latest.values())
+    return latest
 
 
 def read_results(path: Path) -> Iterator[Result]:
@@ -63,7 +64,7 @@ def read_results(path: Path) -> Iterator[Result]:
                 outcome = "skipped"
             else:
                 outcome = "passed"
-            yield Result(test, outcome, reason, suite.attrib["name"], figures)
+            yield Result(test, outcome, reason, suite.attrib["name"], float(case.get("time", 0)), figures)
 
 
 def _value(text: str) -> object:

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any
 
 from benchmarks.page import with_block
 from hatch_build import RELEASE
-from tests.junit import read_results
-from tests.parts import PARTS
+from tests.junit import latest_results, read_results
+from tests.parts import PARTS, RESULTS
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -166,10 +166,10 @@ def main() -> None:
     if file:
         PAGE.write_text(with_walks(page, file), encoding="utf-8")
         return
-    if to_do := [str(part.number) for part in PARTS if not part.results()]:
-        sys.exit(f"error: these parts have no result: {', '.join(to_do)}; run `make faults`")
-    results = [result for part in PARTS for result in part.results()]
-    PAGE.write_text(with_figures(page, results), encoding="utf-8")
+    results = latest_results(RESULTS)
+    if to_do := [str(part.number) for part in PARTS if not results.keys() >= set(part.tests)]:
+        sys.exit(f"error: these parts have tests without a result: {', '.join(to_do)}; run `make faults`")
+    PAGE.write_text(with_figures(page, [results[test] for part in PARTS for test in part.tests]), encoding="utf-8")
 
 
 if __name__ == "__main__":

@@ -12,7 +12,7 @@ import pytest
 
 from hatch_build import RELEASE
 from tests import parts, reliability
-from tests.junit import results_of_part
+from tests.junit import latest_results
 from tests.unit.program import ROOT
 from tests.unit.repository import git
 
@@ -75,12 +75,12 @@ def test_an_interrupted_run_is_continued_and_its_figures_reach_the_page(project:
     code, ran, output = faults(project)
     assert (code, ran) == (1, ["test_a", "test_b", "test_c", "test_d"])
     assert "part 2 did not finish" in output
-    assert re.search(r"1 passed, 1 skipped .*\n.* to do", faults(project, "--part=list")[2])
+    assert re.search(r"1 passed, 1 skipped .*\n.* 1 passed, 1 to do", faults(project, "--part=list")[2])
     (project / "interrupt").unlink()
-    assert faults(project)[:2] == (0, ["test_c", "test_d"])
+    assert faults(project)[:2] == (0, ["test_d"])
     assert faults(project)[:2] == (0, [])
 
-    results = [result for folder in project.glob(".faults/*") for result in results_of_part(folder)]
+    results = [result for result in latest_results(project / ".faults").values() if result.test]
     page = reliability.with_figures(reliability.PAGE.read_text(encoding="utf-8"), results)
     assert f"release {RELEASE}. Tests: 3 passed, 0 failed, 1 skipped." in page
     assert "acknowledged 1,200 writes" in page
@@ -95,11 +95,25 @@ def test_a_failure_stays_until_the_test_passes_on_another_commit(project: Path) 
     code, ran, output = faults(project, "--part=2")
     assert (code, ran) == (1, ["test_c", "test_d"])
     assert "failed: tests.steps.test_tiny.test_c" in output
+    assert faults(project)[:2] == (1, ["test_a", "test_b"])
     (project / "broken").unlink()
     assert faults(project, "--again=failed")[:2] == (1, ["test_c"])
     git(project, "commit", "--quiet", "--allow-empty", "--message", "fixed")
     assert faults(project, "--again=failed")[:2] == (0, ["test_c"])
     assert "2 passed" in faults(project, "--part=list")[2]
+    assert faults(project, "--part=2", "--again=all")[:2] == (0, ["test_c", "test_d"])
+
+
+@pytest.mark.long
+def test_a_failure_goes_with_its_test_and_the_other_results_stay(project: Path) -> None:
+    (project / "broken").touch()
+    assert faults(project)[0] == 1
+    (project / "broken").unlink()
+    renamed = TESTS.replace("def test_c():", "@pytest.mark.parametrize('_', ['a/b.py::c'])\ndef test_e(_):")
+    (project / "tests/steps/test_tiny.py").write_text(renamed.replace("def test_a(", "def removed("))
+    code, ran, output = faults(project, "--again=failed")
+    assert (code, ran, "failed:" in output) == (0, ["test_e[a/b.py::c]"], False)
+    assert faults(project)[:2] == (0, [])
 
 
 def test_every_folder_of_tests_is_in_a_part() -> None:
