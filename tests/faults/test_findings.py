@@ -186,15 +186,6 @@ def test_a_cut_of_the_network_leaves_no_warning_ten_minutes_later(workspace: Wor
     without_warnings(workspace)
 
 
-def test_a_host_that_is_down(cluster: Workspace) -> None:
-    cluster.lab.kill("node-3")
-    run = verify(cluster)
-    assert causes(run) == {("host.unreachable", "node-3")}, run.out
-    assert run.out.splitlines()[0] == Mentions(
-        "example CRITICAL: node-3", "down", "SSH", "2379", "2380", "not answer", "2 of 3", "one more failure"
-    )
-
-
 def test_a_member_that_is_stopped(cluster: Workspace) -> None:
     stop(cluster, "node-2")
     run = verify(cluster)

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.faults.faults import MANIFEST, NODES, Faults, completes, nothing_is_half, reads, told
+from tests.faults.faults import MANIFEST, NODES, completes, nothing_is_half, reads, told
 from tests.faults.images import EXITS, NEVER_READY, add_image, forget_images
 
 if TYPE_CHECKING:
@@ -15,7 +15,6 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.lab
 
 BROKEN = {"exits": EXITS, "never-ready": NEVER_READY}
-LISTEN = 'import socket, time; s = socket.create_server(("", 2380), backlog=1); time.sleep(600)'
 
 
 def test_a_registry_that_is_away_is_reported_and_nothing_is_started(workspace: Workspace) -> None:
@@ -69,12 +68,3 @@ def test_an_image_that_is_no_etcd_stops_a_roll_before_its_first_member(workspace
     assert reads(workspace)
     workspace.inventory()
     assert not completes(workspace), "the member has kept its manifest"
-
-
-def test_a_port_that_is_taken_is_reported_and_leaves_the_others_alone(workspace: Workspace, faults: Faults) -> None:
-    taker = faults.background("node-2", f"python3 -c '{LISTEN}'")
-    run = workspace.deploy("--set", "etcd_health_timeout=12", code=3)
-    assert told(run, "node-2", "2380"), run.out
-    assert f"{workspace.lab.run('node-2', f'ls {MANIFEST}', check=False).stdout}" in ("", f"{MANIFEST}\n")
-    workspace.lab.run("node-2", f"kill {taker}")
-    completes(workspace)

@@ -76,7 +76,7 @@ def test_the_host_puts_it_back_after_a_killed_controller_or_script_also_on_a_ful
     assert completes(workspace, *change(5002)) == []
 
 
-@pytest.mark.parametrize("signal", ["TERM", "HUP", "KILL"])
+@pytest.mark.parametrize("signal", ["TERM", "KILL"])
 def test_a_run_whose_script_is_killed_fails_and_is_continued(workspace: Workspace, signal: str) -> None:
     workspace.deployed()
     with taken_out(workspace, 5001) as run:

@@ -34,8 +34,8 @@ def runbook(cluster: GuestCluster, name: str) -> Run:
     return run
 
 
-@pytest.mark.parametrize("selinux", [True, False], ids=["enforcing", "no SELinux"])
-@pytest.mark.parametrize("mode", MODES)
+# test_new_kernel.py has services without SELinux.
+@pytest.mark.parametrize(("mode", "selinux"), [*((mode, True) for mode in MODES), ("manifest", False)])
 def test_the_four_runbooks_backup_restore_and_recover(mode: str, selinux: bool, tmp_path: Path) -> None:
     create_workspace(tmp_path / "workspace")
     with guests_for_tests(selinux=selinux) as lab:

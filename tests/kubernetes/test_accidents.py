@@ -1,4 +1,4 @@
-"""Each accident with each sequel on a real control plane. `accidents/rule.py` has what must hold after `undelete`."""
+"""Accidents and their sequels on a real control plane. `accidents/rule.py` has what must hold after `undelete`."""
 
 from __future__ import annotations
 
@@ -32,6 +32,14 @@ SEQUELS = {
     "made_again": ("make",),
     "deleted_again": ("make", "delete"),
 }
+IMPLIED = ("nothing", "compaction_only")
+"""One accident meets these. With a later backup, `undelete` searches the same sources, and that backup too."""
+CASES = [
+    (accident, sequel)
+    for accident in ACCIDENTS
+    for sequel in SEQUELS
+    if accident == "namespace" or sequel not in IMPLIED
+]
 DELETE = "delete --ignore-not-found --wait=false"
 
 
@@ -149,7 +157,7 @@ def make_again(application: Application, *, deletes: bool) -> Objects:
     return remade
 
 
-@pytest.mark.parametrize(("accident", "sequel"), [(accident, sequel) for accident in ACCIDENTS for sequel in SEQUELS])
+@pytest.mark.parametrize(("accident", "sequel"), CASES)
 def test_every_difference_is_gone_or_has_a_remedy_that_works(  # noqa: PLR0913 - fixtures
     *, plane: Plane, workspace: Workspace, application: Application, before: Objects, accident: str, sequel: str
 ) -> None:

@@ -9,7 +9,7 @@ import pytest
 from nornir_etcd.lab.clusters import KINDS, build
 from nornir_etcd.testing import lab_for_tests
 from tests.lab import pages
-from tests.lab.adoption import OF_THE_ROLE, adopt, wrong
+from tests.lab.adoption import adopt, wrong
 from tests.lab.kubeadm_again import join
 from tests.lab.workspace import Workspace
 
@@ -77,21 +77,16 @@ def built(request: pytest.FixtureRequest) -> Iterator[Lab]:
         yield made
 
 
-@pytest.mark.parametrize(
-    ("built", "amiss"),
-    [("kubespray-docker", set()), ("role", OF_THE_ROLE), ("systemd", set())],
-    indirect=["built"],
-    ids=["kubespray-docker", "role", "systemd"],
-)
-def test_every_other_cluster_is_unchanged_after_adopt(built: Lab, amiss: set[str], tmp_path: Path) -> None:
+@pytest.mark.parametrize("built", ["kubespray-docker"], indirect=True)  # test_life.py begins so with the other kinds
+def test_a_cluster_under_docker_is_unchanged_after_adopt(built: Lab, tmp_path: Path) -> None:
     done = adopt(built, tmp_path, "--directory", "prod")
     assert done.code == 0, done.err
     workspace = Workspace(built, tmp_path / "prod")
-    assert wrong(workspace.run("verify")) <= amiss
+    assert not wrong(workspace.run("verify"))
     assert workspace.deploy("--dry-run").cluster["outcome"] == "unchanged"
 
 
-@pytest.mark.parametrize("built", ["kubeadm", "kubespray"], indirect=True)
+@pytest.mark.parametrize("built", ["kubeadm"], indirect=True)  # test_install.py adopts kubespray's
 def test_the_commands_of_the_start_page_work(built: Lab, tmp_path: Path) -> None:
     host = f"root@{built.nodes[0].address} --key {built.key_file} --yes"
     printed = pages.play(pages.sections("start.md")["Adopt a cluster"], tmp_path, {"root@10.0.0.1": host})

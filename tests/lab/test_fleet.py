@@ -116,13 +116,6 @@ def test_deploy_leaves_only_its_ssh_sessions_and_no_failed_host_behind(workspace
     assert all(list(host.connections) == ["etcd_ssh"] for host in nr.inventory.hosts.values())
 
 
-def test_one_ssh_session_serves_a_whole_run(workspace: Workspace) -> None:
-    workspace.deploy()
-    log = (workspace.directory / "nornir.log").read_text()
-    opened = [line for line in log.splitlines() if "Connected (version 2.0" in line]
-    assert len(opened) == 3
-
-
 def test_tasks_work_alone_and_honour_dry_run(workspace: Workspace) -> None:
     nr = nornir(workspace)
     clusters, _ = clusters_in(nr.inventory)

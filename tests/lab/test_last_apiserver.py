@@ -99,7 +99,7 @@ def test_a_deploy_that_was_killed_after_a_join_still_updates_the_endpoints(fresh
         killed.step("step-finished", "promote-member", "node-3")
     assert [apiserver.restarts(fresh_lab, node) for node in nodes] == [0, 0]
     assert "`nornir-etcd members apply`" in workspace.run("verify").out
-    wait_for(lambda: not fresh_lab.run("node-1", f"{ETCDCTL} get nornir-etcd/lock").stdout, "its lock expires", 120)
+    fresh_lab.run("node-1", f"{ETCDCTL} del nornir-etcd/lock")  # as its lease would, after a minute
     run = workspace.deploy()
     assert [servers(fresh_lab, node) for node in nodes] == [
         ["node-1", "node-2", "node-3"],

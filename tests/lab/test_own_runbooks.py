@@ -272,7 +272,7 @@ def test_a_runbook_that_only_reads_has_its_results_beside_the_checks_also_withou
     assert [finding["subject"] for finding in lost.findings("host.unreachable", "critical")] == ["node-2"]
 
 
-@pytest.mark.parametrize("tool", ["kubeadm", "kubespray", "systemd"])
+@pytest.mark.parametrize("tool", ["kubespray", "systemd"])  # tests/kubernetes patches the real kubeadm's
 def test_a_cluster_of_another_tool_is_patched(
     systemd_lab: Lab, tmp_path: Path, tool: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:

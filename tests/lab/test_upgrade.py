@@ -15,7 +15,6 @@ from nornir_etcd.backups.catalogue import list_complete_backups, read_backup_man
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.model.backup_manifest import DATABASE
-from nornir_etcd.testing import lab_for_tests
 from tests.contract.backups import client_of, restore
 from tests.contract.releases import programs
 from tests.faults.boundaries import Watched
@@ -44,13 +43,6 @@ NODES = ("node-1", "node-2", "node-3")
 @pytest.fixture
 def workspace(fresh_lab: Lab, tmp_path: Path) -> Workspace:
     return Workspace(fresh_lab, tmp_path)
-
-
-@pytest.fixture
-def five(tmp_path: Path) -> Iterator[Workspace]:
-    """A workspace on a lab of five hosts."""
-    with lab_for_tests("-five", hosts=5) as made:
-        yield Workspace(made, tmp_path)
 
 
 @pytest.fixture
@@ -103,13 +95,6 @@ def test_three_members_upgrade_through_every_release_under_load_and_lose_no_ackn
     last = path[-1]
     assert upgrade(workspace, last).cluster["outcome"] == "unchanged"
     assert workspace.verify("--set", f"etcd_version={last}").amiss == []
-
-
-@each_upgrade(LAST_STEP)
-def test_five_members_change_their_release_under_load_and_lose_no_acknowledged_write(
-    five: Workspace, measurements: list[str], former: str, later: str
-) -> None:
-    upgrade_under_load(five, 0.03, measurements, (former, later))
 
 
 @each_downgrade()

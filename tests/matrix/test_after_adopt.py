@@ -1,6 +1,6 @@
 """A cluster that others have changed since `adopt`: each command works, or refuses in one clear line, and harms nobody.
 
-A cell is a pair of values, so `make faults` runs all of them.
+`make faults` runs each command after each change.
 """
 
 from __future__ import annotations
@@ -104,14 +104,22 @@ COMMANDS = {
 }
 
 
+TOGETHER = ("verify", "backup", "upgrade", "members")
+"""These share a cluster: all but the last leave the hosts as they are."""
+
+
 class Cell(NamedTuple):
-    """Names of CHANGES and COMMANDS."""
+    """A name of CHANGES, and names of COMMANDS."""
 
     change: str
-    command: str
+    commands: tuple[str, ...]
+
+    def __str__(self) -> str:
+        return "-".join((self.change, *self.commands))
 
 
-CELLS = [Cell(*names) for names in product(CHANGES, COMMANDS)]
+GROUPS = [TOGETHER, *((command,) for command in COMMANDS if command not in TOGETHER)]
+CELLS = [Cell(*names) for names in product(CHANGES, GROUPS)]
 
 
 @pytest.fixture(scope="module")
@@ -121,25 +129,26 @@ def four() -> Iterator[Lab]:
         yield made
 
 
-@pytest.mark.parametrize("cell", CELLS, ids="-".join)
+@pytest.mark.parametrize("cell", CELLS, ids=str)
 def test_what_others_have_changed_since_adopt_harms_nobody(cell: Cell, four: Lab, tmp_path: Path) -> None:
     workspace = adopted(clean(four), "kubeadm", tmp_path, size=3)
     CHANGES[cell.change](workspace)
     found: list[str] = []
-    if cell.command == "restore":
+    is_restore = "restore" in cell.commands
+    if is_restore:
         assert workspace.run("backup", "create").code == 0
     before = state(four)
     releases = versions(workspace.run("verify")) - {""}
     with writer(workspace) as writing:
-        for number in range(1 if cell.command == "restore" else RUNS):
-            run = workspace.run(*COMMANDS[cell.command].split())
+        for command, number in product(cell.commands, range(1 if is_restore else RUNS)):
+            run = workspace.run(*COMMANDS[command].split())
             after = state(four)
             if cell.change != "address":  # there a member is down from the beginning, and each report says so
                 amiss = faults(run, changes(before, after))
-                found += [f"run {number + 1}: {fault}\n{run.out}{run.err}" for fault in amiss]
+                found += [f"{command}, run {number + 1}: {fault}\n{run.out}{run.err}" for fault in amiss]
             before = after
         verdict = writing.stop()
-    if cell.command != "restore":  # it takes back what was written since the backup
+    if not is_restore:  # it takes back what was written since the backup
         found += harm(verdict)
     found += [f"{endpoint}: down at the end: {why}" for endpoint, why in verdict.unread.items()]
     last = versions(workspace.run("verify")) - {""}
