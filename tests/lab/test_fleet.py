@@ -164,7 +164,9 @@ def test_a_new_controller_without_a_client_certificate_rolls_a_live_cluster_one_
     workspace.deployed()
     for name in ("client.pem", "client-key.pem"):
         (workspace.directory / "certs/example" / name).unlink()
-    blind = workspace.verify(code=4)
+    assert workspace.verify().amiss == [], "it borrows a host's certificate"
+    assert not list(workspace.directory.glob("certs/example/client*"))
+    blind = workspace.verify("--no-ssh", code=4)
     assert {one["severity"] for one in blind.cluster["findings"] if one["code"] == "member.unhealthy"} == {"unknown"}
     (workspace.directory / "certs/example/client.pem").write_text("")
     run = workspace.deploy("--set", "etcd_snapshot_count=20000")
