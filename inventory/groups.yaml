@@ -20,7 +20,7 @@ etcd:
   data:
     deploy_name: example
     etcd_version: "3.5.36-0"  # newest 3.5 release in November 2026; the default is 3.5.16-0
-    # A private registry. Replace it with yours, or use the public images of Kubernetes (tags such as 3.5.34-0):
+    # A private registry. Replace it with yours, or use the public images of Kubernetes:
     #   registry: registry.k8s.io
     #   registry_project: ""
     registry: registry.ikubeops.local

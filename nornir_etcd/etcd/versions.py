@@ -37,7 +37,10 @@ The source is CHANGELOG-3.x.md. Older series no longer get fixes.
 
 
 NEWEST: Final = (Version(3, 4, 45), Version(3, 5, 36), Version(3, 6, 17), Version(3, 7, 4))
-"""The newest release of each series, as of 18 November 2026. 3.4 no longer gets releases."""
+"""The newest release of each series, as of 18 November 2026. 3.4 no longer gets releases.
+
+All advice names these releases. tests/unit/test_advised_releases.py holds the manual and the examples to them.
+"""
 
 
 class BadRelease(NamedTuple):
@@ -197,6 +200,19 @@ def security_floor(version: Version) -> Version | None:
 def is_end_of_life(version: Version) -> bool:
     """Return whether a release belongs to a series that no longer gets fixes."""
     return version.series < SECURITY_FLOOR[0].series
+
+
+def advised_release(version: Version) -> Version:
+    """Return the release that messages advise instead of `version`: the newest one of its series.
+
+    For a series that is older than all supported ones, it is the newest release of the oldest supported series.
+    """
+    return next((newest for newest in NEWEST if newest.series >= version.series), version)
+
+
+def oldest_advised_release() -> Version:
+    """Return the advised release of the oldest series that still gets fixes."""
+    return advised_release(SECURITY_FLOOR[0])
 
 
 def find_bad_release(version: Version) -> BadRelease | None:

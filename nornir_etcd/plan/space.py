@@ -5,7 +5,14 @@ import math
 from nornir_etcd.etcd.answers import MemberStatus
 from nornir_etcd.etcd.flags import REQUEST_BYTES
 from nornir_etcd.etcd.numbers import quota_in
-from nornir_etcd.etcd.versions import DEFRAGMENT, SUPPORTED, has_feature, parse_version, version_or_none
+from nornir_etcd.etcd.versions import (
+    DEFRAGMENT,
+    SUPPORTED,
+    advised_release,
+    has_feature,
+    parse_version,
+    version_or_none,
+)
 from nornir_etcd.model.cluster import quorum
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
@@ -108,7 +115,7 @@ def unsafe_release_reason(status: MemberStatus) -> str:
     if version is None:
         return f"it is not known whether {status.version} can defragment safely"
     if version.series < SUPPORTED[0]:
-        return f"upgrade to {DEFRAGMENT[0]} or later first: {version} can damage data when it defragments"
+        return f"upgrade to {advised_release(version)} or later first: {version} can damage data when it defragments"
     return ""
 
 

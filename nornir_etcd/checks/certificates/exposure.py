@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from nornir_etcd.checks import cis
 from nornir_etcd.checks.certificates.transport import RULES
 from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberState
-from nornir_etcd.etcd.versions import AUTH_BYPASS_FIXED, has_feature, version_or_none
+from nornir_etcd.etcd.versions import AUTH_BYPASS_FIXED, advised_release, has_feature, version_or_none
 from nornir_etcd.model.facts import Fact
 from nornir_etcd.unknown import Unknown
 
@@ -122,9 +122,8 @@ def _password_bypass(check: Check, member: MemberState, exposure: Exposure) -> F
         return check.unknown(f"{protection}, and etcd does not report its release, which may have CVE-2026-33413")
     if has_feature(release, AUTH_BYPASS_FIXED):
         return None
-    fixed = min(version for version in AUTH_BYPASS_FIXED if version > release)
     message = f"{protection}, and etcd {release} lets anyone raise alarms and use leases there (CVE-2026-33413)"
-    remedy = f"upgrade etcd to {fixed} or later, or require client certificates ({RULES})"
+    remedy = f"upgrade etcd to {advised_release(release)} or later, or require client certificates ({RULES})"
     numbers = cis.tls_numbers("client", is_plain=any(access.scheme == "http" for access in accesses), is_auto=False)
     return check.measuring("only a password").warning(message, remedy, **cis.failing(numbers))
 

@@ -73,14 +73,13 @@ def _check_security_fixes(check: Check, member: MemberState) -> Finding:
 def missing_fixes(version: versions.Version) -> Fault | None:
     """Return why a release lacks security fixes, and to which one to upgrade; None if it has all known ones."""
     if versions.is_end_of_life(version):
-        remedy = f"upgrade to {versions.SECURITY_FLOOR[0]} or later, one minor version at a time"
+        remedy = f"upgrade to {versions.oldest_advised_release()} or later, one minor version at a time"
         return Fault(f"runs {version}: {version.major}.{version.minor} has ended and gets no fixes", remedy)
     floor = versions.security_floor(version)
     if floor is None or version >= floor:
         return None
     problem = f"runs {version}, in which a client can cause a denial of service during the TLS handshake"
-    bad = versions.find_bad_release(floor)
-    target = bad.fixed_in if bad else floor  # `upgrade` would refuse a release with a known bug.
+    target = versions.advised_release(version)
     return Fault(f"{problem}; {floor} fixes this", f"upgrade to {target} or later, which closes a security hole")
 
 
@@ -100,7 +99,7 @@ def _check_known_bugs(check: Check, member: MemberState) -> Finding:
         return check.ok(f"runs {version}, which has no known serious bug")
     report = check.critical if bad.is_refused else check.warning
     fault = f"runs {version}, a bad release: {bad.why} ({bad.source})"
-    return report(fault, f"upgrade to {bad.fixed_in} or later", source=bad.source)
+    return report(fault, f"upgrade to {versions.advised_release(version)} or later", source=bad.source)
 
 
 @check.member("version.program", HOST, "critical", rule=DOWNGRADE, only=has_host_binaries, needs=Fact.IMAGES)

@@ -6,6 +6,7 @@ from pathlib import Path
 from nornir_etcd.backups.workspace_key import PRIVATE_KEY
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.interrupt import ignore_interrupts
+from nornir_etcd.etcd.versions import oldest_advised_release
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.workspace import apply_update, create_workspace, is_workspace, plan_update
 
@@ -53,7 +54,7 @@ def _next_steps(directory: Path, *, is_imported: bool) -> list[str]:
         "   public registry of Kubernetes instead, set:",
         "     registry: registry.k8s.io",
         '     registry_project: ""',
-        "     etcd_version: 3.5.34-0",
+        f"     etcd_version: {oldest_advised_release()}-0",
         "4. nornir-etcd hosts trust       # confirm the SSH keys of the hosts",
         "5. nornir-etcd deploy --dry-run  # check the hosts and show the plan",
         "6. nornir-etcd deploy            # create the cluster",

@@ -148,7 +148,7 @@ def _bad_release(version: Version) -> Iterator[Refusal]:
         yield _refuse(
             "version.bad",
             f"etcd {version} has a serious bug: {bad.why} ({bad.source})",
-            f"choose {bad.fixed_in} or later",
+            f"choose {versions.advised_release(version)} or later",
         )
 
 
@@ -213,8 +213,10 @@ def _check_minimum_patch(change: VersionChange) -> Iterator[Refusal]:
         if missed := versions.missed_floors(version):
             least = missed[-1].minimum
             reasons = "; ".join(f"{floor.why} ({floor.source})" for floor in missed)
-            problem = f"{version} is too old to run beside {version.major}.{version.minor + 1}: {reasons}"
-            refusal = _refuse("upgrade.patch_first", problem, f"{verb} {least} or later first")
+            next_series = f"{version.major}.{version.minor + 1}"
+            problem = f"{version} is too old to run beside {next_series}, which needs at least {least}: {reasons}"
+            remedy = f"{verb} {versions.advised_release(version)} or later first"
+            refusal = _refuse("upgrade.patch_first", problem, remedy)
             yield refusal.under(names) if change.kind == "minor" else refusal.under("", names)
 
 
@@ -229,9 +231,9 @@ def _check_target_release(change: VersionChange) -> Iterator[Refusal | Advice]:
         yield from _bad_release(expected)
     if bad := versions.find_bad_release(expected):
         problem = f"etcd advises against {expected}: {bad.why} ({bad.source})"
-        yield _advise(problem, f"choose {bad.fixed_in} or later")
+        yield _advise(problem, f"choose {versions.advised_release(expected)} or later")
     if versions.is_end_of_life(expected):
-        remedy = f"continue to {versions.SECURITY_FLOOR[0]} or later afterwards"
+        remedy = f"continue to {versions.oldest_advised_release()} or later afterwards"
         yield _advise(f"etcd {expected.major}.{expected.minor} no longer gets fixes", remedy)
     if newest := _newer_patch(expected, change.available):
         floor = versions.security_floor(expected)

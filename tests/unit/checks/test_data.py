@@ -167,7 +167,7 @@ def test_a_limit_in_bytes_that_the_inventory_sets_decides_alone_as_in_the_releas
 @pytest.mark.parametrize(
     ("version", "first"),
     [
-        ("3.3.27", "upgrade to 3.4.38 or later"),
+        ("3.3.27", "upgrade to 3.4.45 or later"),
         ("3.5.22", "run `nornir-etcd maintain --accept-restart`"),
         ("3.5.23", "run `nornir-etcd maintain`"),
     ],

@@ -357,7 +357,7 @@ def test_the_step_that_kubeadm_takes_to_3_7_is_refused_with_the_right_releases(m
     planned, _ = changes.ChangeRunner(UPGRADE, UPGRADE.plans).make_plan(found)
     assert planned.steps == ()
     told = " ".join(as_lines(planned.refusals))
-    assert "upgrade to 3.6.11 or later first" in told
+    assert "upgrade to 3.6.17 or later first" in told
     assert "choose 3.7.4 or later" in told
 
 

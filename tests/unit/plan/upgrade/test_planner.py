@@ -431,7 +431,7 @@ def test_every_refusal_and_every_warning_is_reported_once() -> None:
     found = world.plan(command=UPGRADE)
     assert len(found.refusals) == 1
     assert found.refusals[0] == Refused("upgrade.patch_first", "master-1, master-2, master-3", "3.5.16", "3.6")
-    assert as_lines(found.refusals)[0].endswith("upgrade to 3.5.32 or later first")
+    assert as_lines(found.refusals)[0].endswith("upgrade to 3.5.36 or later first")
     assert "master-1, master-2, master-3" in as_lines(found.refusals)[0]
     assert sum("the newest patch" in note for note in found.notes) == 2
     assert found.notes[0] == "upgrade path: 3.5.16 -> 3.5.36 -> 3.6.11"

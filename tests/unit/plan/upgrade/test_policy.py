@@ -163,7 +163,7 @@ def test_a_mix_may_not_continue_to_the_minor_after_next() -> None:
 def test_the_member_below_the_floor_is_named_and_the_others_are_not() -> None:
     refused = judge("3.5.36 3.5.31 3.5.31", "3.6.17").refusals
     assert len(refused) == 1
-    assert refused[0] == Refused("upgrade.patch_first", "node-2, node-3", "3.5.31", "3.6", "to 3.5.32")
+    assert refused[0] == Refused("upgrade.patch_first", "node-2, node-3", "3.5.31", "3.6", "3.5.32", "to 3.5.36")
 
 
 def test_a_floor_lists_every_reason_that_counts() -> None:
