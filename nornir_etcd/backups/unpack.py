@@ -12,6 +12,7 @@ from nornir_etcd.backups.checksum import Checksum
 from nornir_etcd.backups.folder import file_errors
 from nornir_etcd.exceptions import BackupDamaged, BackupError
 from nornir_etcd.model.backup_manifest import DATABASE, BackupManifest
+from nornir_etcd.report.figures import plural
 from nornir_etcd.signers import private_files
 
 type Write = Callable[[memoryview], object]
@@ -89,7 +90,7 @@ class ArchiveUnpacker:
             BackupError: files are missing, or the archive belongs to another cluster.
         """
         if not self._is_complete or not self._zstd.eof:
-            raise damaged_backup_error(self._name, f"{len(self._manifest.files)} files", "a truncated archive")
+            raise damaged_backup_error(self._name, plural(len(self._manifest.files), "file"), "a truncated archive")
         # Anyone who writes to the store can put an encrypted archive under the name of another cluster, whose hosts
         # would then get its data. They cannot change the copy of the manifest inside it.
         if self._manifest.recipients and self._cluster_in_copy != self._manifest.cluster:

@@ -44,7 +44,8 @@ def decide_renewal(state: ClusterReport, problem: str, settings: Settings, now: 
     if _expires_within(state, days, now):
         return Decision(runs=True)
     if _expires_within(state, settings.etcd_renew_days, now):
-        note = f"certificates are not renewed until fewer than {days} days are left, because {problem}"
+        limit = "less than a day is" if days == 1 else f"fewer than {days} days are"
+        note = f"certificates are not renewed until {limit} left, because {problem}"
         return Decision(runs=False, note=note)
     return Decision(runs=False)
 

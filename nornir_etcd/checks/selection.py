@@ -115,7 +115,8 @@ def select(
     selected = [kind for kind in kinds if selection.selects(kind.code)]
     skipped = () if ssh else tuple(kind.code for kind in selected if "host" in kind.reads)
     if len(selected) == len(skipped):
-        without = f" without SSH ({', '.join(skipped)} need it)" if skipped else ""
+        verb = "needs" if len(skipped) == 1 else "need"
+        without = f" without SSH ({', '.join(skipped)} {verb} it)" if skipped else ""
         raise InventoryError(f"the selection matches no check{without}; `nornir-etcd checks` prints them all")
     controls = [
         number

@@ -41,7 +41,10 @@ def adopt(
         bool, typer.Option("--no-ca-key", description="Leave the private key of etcd's CA on its host.")
     ] = False,
     yes: Annotated[
-        bool, typer.Option("--yes", description="Trust new SSH host keys, and add new members, without asking.")
+        bool,
+        typer.Option(
+            "--yes", description="Trust unknown SSH host keys, and add new members to the inventory, without asking."
+        ),
     ] = False,
 ) -> None:
     """Create a workspace for a cluster that already runs.

@@ -65,7 +65,7 @@ def prune(
     settings: SettingsOption = None,
     dry_run: Annotated[bool, typer.Option("--dry-run", description="Only show what would be removed.")] = False,
 ) -> None:
-    """Remove old backups. The settings etcd_backup_keep_* decide which. Also removes incomplete backups."""
+    """Remove old backups. The settings etcd_backup_keep_* decide which. Also removes unfinished backups."""
     from nornir_etcd.cli.handlers.backup import prune_backups  # noqa: PLC0415 - keeps --help quick
 
     prune_backups(config, settings, dry_run=dry_run)

@@ -23,7 +23,12 @@ def trust(
     hosts: Annotated[
         list[str] | None, typer.Option(metavar="NAME,...", description="Fetch keys from these hosts only. Repeatable.")
     ] = None,
-    yes: Annotated[bool, typer.Option("--yes", description="Add new keys without asking.")] = False,
+    yes: Annotated[
+        bool,
+        typer.Option(
+            "--yes", description="Trust the keys of new hosts without asking. A changed key is still refused."
+        ),
+    ] = False,
 ) -> None:
     """Fetch the SSH host keys and add new ones to known_hosts.
 

@@ -143,7 +143,12 @@ def init(
     config: Annotated[
         Path, typer.Option(metavar="FILE", description="Nornir configuration file to copy. Requires --to-verify.")
     ] = Path("config.yaml"),
-    yes: Annotated[bool, typer.Option("--yes", description="Update an existing workspace without asking.")] = False,
+    yes: Annotated[
+        bool,
+        typer.Option(
+            "--yes", description="In an existing workspace, add new files and update unedited ones without asking."
+        ),
+    ] = False,
 ) -> None:
     """Create a workspace for a new cluster.
 

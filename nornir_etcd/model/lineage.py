@@ -301,5 +301,5 @@ def break_remedy(breaks: Iterable[LineageBreak], host: str = "") -> str:
     if not host:
         return f"{accept} `nornir-etcd backup create --accept-new-line` with the same endpoints"
     command = f"`nornir-etcd restore --backup {next(iter(breaks)).after} --hosts {host}`"
-    restore = f"to get the old data back on all members, run {command} (--hosts only selects the cluster)"
+    restore = f"to get the old data back, run {command}, which restores all members of that host's cluster"
     return f"{restore}; {accept} `nornir-etcd backup create --accept-new-line --hosts {host}`"

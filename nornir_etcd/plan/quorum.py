@@ -27,9 +27,11 @@ class Margin(NamedTuple):
         return self.staying - quorum(self.voters)
 
     def __str__(self) -> str:
-        staying = f"{self.staying} of {self.voters} voters stay"
+        noun = "voter" if self.voters == 1 else "voters"
+        stay, keep = ("stays", "keeps") if self.staying == 1 else ("stay", "keep")
+        staying = f"{self.staying} of {self.voters} {noun} {stay}"
         if self.spare == 0:
-            return f"{staying} and keep the quorum"
+            return f"{staying} and {keep} the quorum"
         verdict = "below quorum"
         if self.spare > 0:
             verdict = f"survives {self.spare} more failure{'s' if self.spare != 1 else ''}"

@@ -105,7 +105,7 @@ Pause = Annotated[
         python="Called with a question before each member after the first. If it returns False, the run ends.",
     ),
 ]
-AcceptNoMargin = Annotated[bool, Option("Allow giving up the last spare member, or growing to only two.")]
+AcceptNoMargin = Annotated[bool, Option("Allow a change after which one more failure stops the cluster.")]
 Confirm = Annotated[
     str | Callable[[str], str] | None,
     Option(

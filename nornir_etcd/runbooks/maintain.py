@@ -52,7 +52,7 @@ def maintain(
     lost. If clusters share hosts, spreads their leaders over them. To continue an interrupted run, run the same command
     again.
 
-    Members older than 3.4.38, 3.5.23 or 3.6.5 must be stopped to be defragmented. Without the alarm, that requires
-    --accept-restart.
+    Members older than 3.4.38, 3.5.23 or 3.6.5 must be stopped to be defragmented. Below 95 % of the quota, that
+    requires --accept-restart.
     """
     return run(maintain, locals())

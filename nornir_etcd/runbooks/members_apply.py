@@ -40,7 +40,10 @@ def members_apply(
     accept_downtime: AcceptDowntime = False,
     accept_no_margin: AcceptNoMargin = False,
     repair: Annotated[
-        bool, Option("Repair members with lost or corrupt data without asking for confirmation.", name="--yes")
+        bool,
+        Option(
+            "Let members with lost or corrupt data join again without asking. Their data is moved aside.", name="--yes"
+        ),
     ] = False,
     purge: Annotated[bool, Option("Delete data directories of removed members instead of moving them aside.")] = False,
     remove_joining: Annotated[

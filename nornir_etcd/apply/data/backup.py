@@ -1,4 +1,7 @@
-"""Saves a backup of a cluster: a member's database and, always encrypted, the files to rebuild its hosts."""
+"""Saves a backup of a cluster: a member's database and, always encrypted, the files to rebuild its hosts.
+
+A backup that `upgrade` or another change saves also contains that run's lock, in keys below `nornir-etcd/`.
+"""
 
 import time
 from collections.abc import Callable, Iterator, Mapping
@@ -105,7 +108,7 @@ class SavedBackup(NamedTuple):
         archive = f"{self.path} ({size(self.size)})"
         lack = ", without the keys of the v2 API," if V2_KEYS in saved.lacks else ""
         command = f"`nornir-etcd restore --backup {self.id} --hosts {saved.member}`"
-        advice = f"to restore it on all members, run {command} (--hosts only selects the cluster)"
+        advice = f"to restore it, run {command}, which restores all members of that host's cluster"
         if not self.has_mutual_tls:
             advice = "`nornir-etcd restore` needs a cluster with mutual TLS; for this one, use etcd's own tools"
         return (

@@ -10,7 +10,7 @@ from nornir_etcd.model.backup_order import MAX_CLOCK_SKEW, is_in_future
 from nornir_etcd.model.lineage import break_remedy, break_text, current_data_of
 from nornir_etcd.plan.data.progress import interrupted_hosts
 from nornir_etcd.plan.members.absence import restore_remedy
-from nornir_etcd.report.figures import DAY, HOUR, duration
+from nornir_etcd.report.figures import DAY, HOUR, duration, plural
 from nornir_etcd.report.model import Severity
 from nornir_etcd.settings.defaults import Settings
 from nornir_etcd.unknown import Unknown
@@ -51,9 +51,8 @@ def _check_age(check: Check) -> Findings:
         return ()
     begun = check.require(newest, "the backups could not be read").begun
     if begun is None:
-        missing = (
-            f"the store {settings.etcd_backup_store} has no backup of this cluster; expected one every {hours} hours"
-        )
+        interval = "hour" if hours == 1 else f"{hours} hours"
+        missing = f"the store {settings.etcd_backup_store} has no backup of this cluster; expected one every {interval}"
         severity = Severity.CRITICAL if is_scheduled else Severity.WARNING
         is_expected = hours and check.state.phase != "new"  # Before the first `deploy`, there is nothing to save.
         return check.finding(severity, missing, NEW_BACKUP) if is_expected else ()
@@ -65,7 +64,8 @@ def _check_age(check: Check) -> Findings:
     message = f"the newest backup is {duration(age)} old"
     if hours and age > hours * HOUR:
         severity = Severity.CRITICAL if is_scheduled and age > hours * HOUR + DAY else Severity.WARNING
-        return check.showing(begun=begun).finding(severity, f"{message}; expected at most {hours} hours", NEW_BACKUP)
+        overdue = f"{message}; expected at most {plural(hours, 'hour')}"
+        return check.showing(begun=begun).finding(severity, overdue, NEW_BACKUP)
     return check.ok(message, begun=begun)
 
 

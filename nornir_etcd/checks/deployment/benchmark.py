@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 Files = dict[str, "FileState"]
 Expectation = tuple[str, str]
 """The number of a recommendation that is not met, and what it expects."""
-REMEDY = "if your policy requires it, run chmod or chown, as far as etcd's user keeps its access"
+REMEDY = "if your policy requires it, run chmod or chown, unless etcd could then no longer read or write its files"
 
 check = Checks()
 

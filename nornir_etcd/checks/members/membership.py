@@ -12,6 +12,7 @@ from nornir_etcd.model.own_urls import lost_addresses
 from nornir_etcd.model.state import denial_hiding_quorum, is_blind, quorum_answers
 from nornir_etcd.plan.members.lost_quorum import quorum_remedy
 from nornir_etcd.plan.unlisted import never_started, unlisted_fault
+from nornir_etcd.report.figures import plural
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Unknown
 
@@ -230,7 +231,7 @@ def _check_odd_size(check: Check) -> Finding:
         count = len(check.require(check.state.member_list or Unknown(_missing_list_reason(check))).members)
     check = check.showing(quorum=quorum(count))
     if count % 2:
-        return check.ok(f"{count} members, an odd number")
+        return check.ok(f"{plural(count, 'member')}, an odd number")
     remedy = f"add or remove one member ({SIZE})"
     return check.warning(f"{count} members, an even number, survive no more failures than {count - 1} would", remedy)
 
@@ -262,7 +263,7 @@ def _check_quorum(check: Check) -> Finding:
     min_spare = max(len(healthy), needed) - needed
     max_spare = min(len(voters), len(healthy) + unchecked) - needed
     check = check.showing(voters=len(voters), quorum=needed, healthy=len(healthy), not_asked=unchecked)
-    message = f"{len(healthy)} of {len(voters)} members healthy"
+    message = f"{len(healthy)} of {plural(len(voters), 'member')} healthy"
     if unchecked and max_spare > min_spare:
         return check.unknown(
             f"{message}, {unchecked} could not be checked: between {min_spare} and {max_spare} more may fail"

@@ -7,6 +7,7 @@ from nornir_etcd.model.activity.cluster import ClusterActivity
 from nornir_etcd.model.activity.member import MemberActivity
 from nornir_etcd.model.activity.series import mean
 from nornir_etcd.model.state import ClusterState
+from nornir_etcd.report.figures import plural
 
 THROTTLED = Figure(
     "time at the CPU limit", "share", 0.25, lambda member: member.host_series(lambda part: part.throttled_share)
@@ -23,7 +24,8 @@ def cpu_suspects(activity: ClusterActivity, _state: ClusterState) -> Iterator[Su
     """Yield the suspects of all three kinds."""
     for member, share in THROTTLED.excesses(activity):
         cores = member.known_host.cpu_limit_cores
-        limit = f"its limit of {cores:.2g} CPUs" if cores else "its limit"
+        unit = "CPU" if cores == 1 else "CPUs"
+        limit = f"its limit of {cores:.2g} {unit}" if cores else "its limit"
         yield Suspect(
             "cpu_limit",
             (member.name,),
@@ -55,9 +57,9 @@ def _busy_cpu(activity: ClusterActivity, member: MemberActivity, threads: float)
     waits = f"on average {threads:.1f} threads of etcd wait for a CPU"
     evidence = WAITING.comparison(activity) | {"etcd uses": f"{own_cores:.2f} CPUs"}
     if busy_share := mean(member.host_series(lambda part: part.busy_share)):
-        evidence["the host uses"] = f"{busy_share * host.cores:.1f} of {host.cores} CPUs"
+        evidence["the host uses"] = f"{busy_share * host.cores:.1f} of {plural(host.cores, 'CPU')}"
     if own_cores >= host.cores / 2:
-        load = f"etcd itself uses {own_cores:.1f} of {host.cores} CPUs"
+        load = f"etcd itself uses {own_cores:.1f} of {plural(host.cores, 'CPU')}"
     elif busy_share and busy_share >= MIN_BUSY_SHARE:
         load = "the machine is busy"
     else:
@@ -76,7 +78,7 @@ def _busy_cpu(activity: ClusterActivity, member: MemberActivity, threads: float)
     neighbour = max(host.others, key=lambda process: process.cores, default=None)
     if neighbour is None or neighbour.cores < max(MIN_NEIGHBOUR_CORES, own_cores):
         return suspect
-    load = f"{process_label(neighbour)} uses {neighbour.cores:.1f} of {host.cores} CPUs"
+    load = f"{process_label(neighbour)} uses {neighbour.cores:.1f} of {plural(host.cores, 'CPU')}"
     return suspect._replace(
         mechanism="cpu_neighbour",
         message=f"too little CPU on {member.name}: {load}, and {waits}",

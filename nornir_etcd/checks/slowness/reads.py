@@ -150,9 +150,8 @@ def list_suspect(
         amount = f"for {duration(seconds / count)} each"
     listing = f"{_client_label(addresses[0], state)} listed {describe_keys(prefix)}, {amount}, {repeats}"
     longest = max(events.longest_seconds for events in lists)
-    evidence = {
-        "each logged read": f"{each_keys:,.0f} keys in {duration(seconds / count)}, at worst {duration(longest)}"
-    }
+    keys = "1 key" if round(each_keys) == 1 else f"{each_keys:,.0f} keys"
+    evidence = {"each logged read": f"{keys} in {duration(seconds / count)}, at worst {duration(longest)}"}
     if addresses[1:]:
         evidence["other clients"] = ", ".join(_client_label(address, state) for address in addresses[1:])
     message = f"expensive reads on {name}: {listing}"

@@ -16,6 +16,7 @@ from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.engine.nornir_config import init_nornir
 from nornir_etcd.exceptions import HostKeyChanged, InventoryError, NornirEtcdError
 from nornir_etcd.report.exit_codes import REFUSED, UNREACHED, USAGE
+from nornir_etcd.report.figures import plural
 from nornir_etcd.ssh.host_keys import fetch_keys
 from nornir_etcd.ssh.known_hosts import (
     HostKey,
@@ -72,7 +73,7 @@ def _trust(config: Path, names: Sequence[str], *, confirmed: bool) -> int:
     with ignore_interrupts():
         for path, keys in new_keys.items():
             add_host_keys(path, keys)
-            print_line(f"{path}: {len(keys)} keys added")
+            print_line(f"{path}: {plural(len(keys), 'key')} added")
     if missing := [name for name, path in key_files.items() if not path]:
         print_line(
             f"{', '.join(missing)}: SSH connections do not use {KNOWN_HOSTS} yet: put `alt_host_keys: true` and "
@@ -114,7 +115,7 @@ def _confirm_new_keys(new: Mapping[Path, Sequence[HostKey]], *, confirmed: bool)
         return 0
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
         return print_errors(USAGE, "hosts trust: there is no terminal to confirm on; pass --yes to add the keys")
-    where = ", ".join(f"{len(keys)} keys to {path}" for path, keys in new.items())
+    where = ", ".join(f"{plural(len(keys), 'key')} to {path}" for path, keys in new.items())
     with keep_prompt_interruptible():
         confirmed = typer.confirm(f"Add {where}?")
     return 0 if confirmed else print_errors(REFUSED, "not confirmed; nothing was added")

@@ -20,7 +20,8 @@ def client_notes(connected: ConnectedClients | None, state: ClusterState, update
         updated: the hosts whose API server the rotation has updated.
     """
     if updated:
-        yield f"the API servers on {', '.join(updated)} are ready for the next phase"
+        subject, verb = ("API server", "is") if len(updated) == 1 else ("API servers", "are")
+        yield f"the {subject} on {', '.join(updated)} {verb} ready for the next phase"
     if connected is None:
         return
     sockets = {}

@@ -194,7 +194,10 @@ def _replaced_host_notes(state: ClusterState, manifest: BackupManifest) -> Itera
     replaced = [member.name for member in manifest.members if not expected & set(member.peer_urls)]
     if replaced and manifest.cluster == state.name:
         why = "the old cluster could start beside the restored one"
-        yield f"if {', '.join(replaced)} were replaced, keep them switched off until their disks are cleared: {why}"
+        if len(replaced) == 1:
+            yield f"if {replaced[0]} was replaced, keep the old host switched off until its disk is cleared: {why}"
+        else:
+            yield f"if {', '.join(replaced)} were replaced, keep them switched off until their disks are cleared: {why}"
 
 
 def _lost_url_notes(state: ClusterState, manifest: BackupManifest) -> Iterator[str]:

@@ -61,7 +61,7 @@ def usage_sentence(usage: UsageReport) -> str:
     if (usage.lease_count or 0) >= MANY_LEASES:
         parts.append(lease_text(usage))
     parts += [
-        f"{member.watchers:,} watchers on {member.name}"
+        f"{member.watchers:,} {'watcher' if member.watchers == 1 else 'watchers'} on {member.name}"
         for member in usage.members
         if (member.watchers or 0) >= MANY_WATCHERS
     ]

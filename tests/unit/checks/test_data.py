@@ -299,7 +299,7 @@ def test_maintain_is_the_remedy_for_the_alarm_nospace(mebibytes: int, quota: int
         (
             ("3.4.23", "3.3.27", "3.4.23"),
             True,
-            Mentions("etcd_quota_backend_bytes", "`nornir-etcd deploy`", "3.4.38"),
+            Mentions("etcd_quota_backend_bytes", "`nornir-etcd deploy`", "3.4.45"),
         ),
         (("3.4.23", "3.3.27", "3.4.23"), False, Mentions("--quota-backend-bytes", without=["etcdctl compact"])),
         (("3.5.23",), True, Mentions("run `nornir-etcd maintain --accept-downtime`")),

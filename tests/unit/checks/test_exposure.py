@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from nornir_etcd.checks.nightly import reason_not_to_change
 from nornir_etcd.engine.fleet import _add_to_tally
 from nornir_etcd.engine.outcome import with_harm
+from nornir_etcd.etcd.versions import advised_release, parse_version
 from nornir_etcd.model.exposure import SCHEMES, TLS_FIRST, Access, Exposure, ExposureTarget
 from nornir_etcd.model.observation import Listener
 from nornir_etcd.model.targets import known_targets, listening_targets, with_answers
@@ -140,7 +141,7 @@ def test_a_password_alone_is_a_warning_before_the_fix(before: str, fixed: str) -
     access = plain("10.0.0.1", "authenticates")
     finding = found(exposed(access._replace(release=before)), "tls.open.client")
     assert finding.severity is WARNING
-    assert finding.remedy.startswith(f"upgrade etcd to {fixed} or later")
+    assert finding.remedy.startswith(f"upgrade etcd to {advised_release(parse_version(before))} or later")
     assert bad(exposed(access._replace(release=fixed))) == {}
     assert bad(exposed(access._replace(release="3.7.0"))) == {}
     assert bad(exposed(access._replace(release=before, answer="closed"))) == {}

@@ -66,7 +66,7 @@ def test_a_roll_is_disruptive_and_shows_how_many_stay() -> None:
         (Margin(4, 5), "4 of 5 voters stay, quorum 3: survives 1 more failure"),
         (Margin(6, 7), "6 of 7 voters stay, quorum 4: survives 2 more failures"),
         (Margin(2, 3), "2 of 3 voters stay and keep the quorum"),
-        (Margin(1, 2), "1 of 2 voters stay, quorum 2: below quorum"),
+        (Margin(1, 2), "1 of 2 voters stays, quorum 2: below quorum"),
     ],
 )
 def test_a_margin_shows_what_one_more_failure_would_do(margin: Margin, text: str) -> None:

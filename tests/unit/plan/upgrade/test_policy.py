@@ -178,7 +178,7 @@ def test_a_mix_below_the_floor_may_be_taken_back() -> None:
 
 @pytest.mark.parametrize(
     ("expected", "use"),
-    [("3.5.0", "3.5.3"), ("3.6.0", "3.6.4"), ("3.6.3", "3.6.4"), ("3.7.0", "3.7.4"), ("3.7.3", "3.7.4")],
+    [("3.5.0", "3.5.36"), ("3.6.0", "3.6.17"), ("3.6.3", "3.6.17"), ("3.7.0", "3.7.4"), ("3.7.3", "3.7.4")],
 )
 def test_a_release_that_loses_data_or_may_not_start_is_refused_with_the_one_to_use(expected: str, use: str) -> None:
     version = parse_version(expected)
