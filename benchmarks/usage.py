@@ -1,4 +1,7 @@
-"""What `usage` costs on a database of 2 GiB and a million keys: memory, time, and the latency of other clients."""
+"""What `usage` costs on a database of 2 GiB and a million keys: memory, time, and the latency of other clients.
+
+Only the live databases are in the page cache. Each client writes 500 bytes or reads, 20 ms after its last answer.
+"""
 
 from __future__ import annotations
 

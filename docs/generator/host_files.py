@@ -69,8 +69,8 @@ def _certificates() -> list[Row]:
             BY_YOU,
         ),
         (POD.apiserver_certificate, paths.CERTIFICATE_MODE, apiserver, unless_used),
-        (POD.former_cas[0], paths.CERTIFICATE_MODE, "A CA file that had expired or was wrong.", BY_YOU),
         (POD.apiserver_key, paths.KEY_MODE, "Its private key.", unless_used),
+        (POD.former_cas[0], paths.CERTIFICATE_MODE, "A CA file that had expired or was wrong.", BY_YOU),
         (
             f"{POD.etcd}{paths.REMOVED_INFIX}TIME",
             paths.DIRECTORY_MODE,
@@ -246,7 +246,7 @@ def _controller() -> dict[str, str]:
     store = default_settings().etcd_backup_store
     files = {
         backup.archive(encrypted=False): "A backup. If its database is encrypted, its name ends in `.age`.",
-        backup.manifest: "Its manifest. A backup without one is incomplete.",
+        backup.manifest: "Its manifest. A backup without one is unfinished.",
         backup.proof: "The result of its last successful test restore.",
         backup.failure: "The last error with which it could not be restored.",
         backup.order: "The older backups that have later dates, if a clock was wrong.",

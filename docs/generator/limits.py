@@ -17,12 +17,15 @@ from nornir_etcd.deployment.files import config_file, pod, unit
 from nornir_etcd.engine import groups
 from nornir_etcd.etcd import database
 from nornir_etcd.etcd.durations import SLOWEST_BYTES_PER_SECOND, seconds_to_read
+from nornir_etcd.etcd.encryption_counts import MAX_ROWS
+from nornir_etcd.etcd.prefixes import MAX_PREFIXES
 from nornir_etcd.etcd_client import rpc, watch
 from nornir_etcd.images import archive, blob
 from nornir_etcd.model import encryption_config
 from nornir_etcd.observe.activity.log.read import MAX_DOCKER_LINES, MAX_LOG_SECONDS, MIN_LOG_SECONDS
 from nornir_etcd.observe.activity.member import MAX_WRITES
 from nornir_etcd.report import document, saved
+from nornir_etcd.report.usage import advice, clients, tally
 from nornir_etcd.runbooks.commands import diagnose
 from nornir_etcd.settings import values
 from nornir_etcd.settings.layers import _MAX_DEPTH, _MAX_REFERENCES
@@ -51,6 +54,19 @@ TIME: Final = f"""
 Work that shows its progress only fails when it stalls. etcd shows none while it reads its database, so such work gets
 *time by size*: 1 s for every {SLOWEST_BYTES_PER_SECOND // 10**6} MB, or {seconds_to_read(8 * 2**30) / 60:.0f} minutes
 for 8 GiB. A member that has exited gets none.
+"""
+DIAGNOSIS: Final = """
+A symptom counts if it lasts for 5 s, or for a quarter of `--duration` if that is less. Each member gets nine small
+reads and one scrape a second, and a short watch of all keys if there are many writes. A write of `--write` has 1 KiB.
+"""
+USAGE: Final = """
+What is not listed is added up as `(other)`. The name of an encryption key is shown up to its first colon, and
+`(unknown)` stands for values that name no provider. Plain text is listed for Secrets, and for resources that also have
+encrypted values. If a compaction removes the revision that is read page by page, the rest is read at the newest one.
+"""
+FORMATS: Final = """
+7z, GPG and zips with a password are refused. `zstd --long` needs up to 2 GiB of memory. A database of a big-endian host
+(s390x) can be checked anywhere, but only restored on such hosts.
 """
 OTHER_TIME: Final = """
 The kubelet has its own limit. With the template's `startupProbe`, which has kubeadm's times, it restarts an etcd that
@@ -153,6 +169,17 @@ def _objects() -> dict[str, str]:
     }
 
 
+def _usage() -> dict[str, str]:
+    return {
+        "resources that are listed": f"the largest {tally.MAX_LISTED_RESOURCES}, with {tally.MAX_LISTED_NAMESPACES} "
+        "namespaces each",
+        "exact sums": f"{tally.MAX_EXACT_NAMESPACES:,} namespaces and {MAX_PREFIXES:,} prefixes",
+        "advice on resources": f"the largest {advice.TOP_RESOURCES}, from {_size(advice.LARGE_BYTES)}",
+        "advice on clients": f"from {clients.MANY_LEASES:,} leases or {clients.MANY_WATCHERS:,} watchers",
+        "rows of encrypted values": f"{MAX_ROWS} for Secrets, and {MAX_ROWS} for all other resources",
+    }
+
+
 def _diagnosis() -> dict[str, str]:
     return {
         "`--duration`": f"{diagnose.MIN_WATCH_SECONDS} to {diagnose.MAX_WATCH_SECONDS} s",
@@ -179,13 +206,18 @@ def page() -> str:
         "## Snapshots and archives",
         table(HEADER, _archives().items()),
         "A database has its size in its first page, so one that is too large is refused before it is unpacked.",
+        FORMATS,
         "## Time for large databases",
         TIME,
         table(HEADER, _times().items()),
         OTHER_TIME,
         "## undelete",
         table(HEADER, _objects().items()),
+        "## usage",
+        table(HEADER, _usage().items()),
+        USAGE,
         "## diagnose",
         table(HEADER, _diagnosis().items()),
         "A longer log is not refused. The report names the part that was not read.",
+        DIAGNOSIS,
     )

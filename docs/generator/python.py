@@ -61,7 +61,7 @@ RUNBOOKS: Final = """
 
 [`@runbook`](#runbook) calls your function with a `Run`. The `Run` yields a `Member` for each host's turn. It also
 returns the `Plan` of a command, and a `Plan` yields a `PlannedMember` for each restart.
-[Write your own runbook](../python/runbooks.md) describes their methods.
+[Write your own runbook](../python/runbooks.md) has examples.
 """
 OF_RUNBOOKS: Final = ("Run", "Member", "Plan", "PlannedMember")
 CLASSES: Final = ("RunHistory", "MemberLog", "StopAnswer", "RunInterrupted", "WholeInventory")
@@ -205,6 +205,21 @@ def _runbooks() -> Iterator[str]:
     members["PlannedMember"].append("name")
     rows = [(code(kind), codes(sorted(name for name in names if name[0] != "_"))) for kind, names in members.items()]
     yield table(["class", "methods and attributes"], rows)
+    for kind in OF_RUNBOOKS:
+        for name, member in vars(getattr(nornir_etcd, kind)).items():
+            if not name.startswith("_"):
+                yield from _method(f"{kind}.{name}", member)
+
+
+def _method(name: str, method: object) -> Iterator[str]:
+    """Yield the section of a method or a property."""
+    docstring = Docstring.of(method)
+    yield f"### {name}"
+    if inspect.isfunction(method):
+        yield signature_block(name, method)
+    yield docstring.text
+    if arguments := docstring.entries("Args"):
+        yield table(["argument", "meaning"], [(code(argument), sentence(text)) for argument, text in arguments.items()])
 
 
 def _exceptions() -> Iterator[str]:

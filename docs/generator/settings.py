@@ -50,7 +50,7 @@ backup. `backup prune` deletes them without saving one, and `backup prune --dry-
 - A backup that is dated in the future stays, and counts for no rule.
 - If a new [lineage of backups](../how-to/backup.md#the-line-of-backups) has begun, each lineage is counted separately
   until you accept the new one.
-- A backup with a damaged manifest stays. Files of an incomplete backup are deleted after
+- A backup with a damaged manifest stays. Files of an unfinished backup are deleted after
   {ABANDONED_SECONDS / 3600:.0f} hours.
 
 The hourly rule counts the last hours that have a backup, however long ago. So with one backup each night, the default

@@ -113,6 +113,8 @@ def signature_block(name: str, function: Callable[..., Any]) -> str:
     signature = inspect.signature(function)
     words: list[str] = []
     for parameter in signature.parameters.values():
+        if parameter.name == "self":
+            continue
         if parameter.kind is parameter.KEYWORD_ONLY and "*" not in words:
             words.append("*")
         stars = "**" * (parameter.kind is parameter.VAR_KEYWORD)

@@ -20,11 +20,11 @@ def on_config(config: MkDocsConfig) -> None:
 
 
 def sections(front_page: str, docs: Path) -> list[Section]:
-    """Return each `## Heading` with the pages in the first column of its table."""
+    """Return each `## Heading` with the pages that begin the items of its list."""
     listed = []
     for section in re.split(r"(?m)^## ", front_page)[1:]:
         heading, _, body = section.partition("\n")
-        links = re.findall(r"(?m)^\|[^|\[\n]*\[([^]]+)\]\(([^)#:]+\.md)\)", body)
+        links = re.findall(r"(?m)^- \[([^]]+)\]\(([^)#:]+\.md)\)", body)
         pages = [{title.replace("`", ""): uri_of((docs / target).resolve(), docs)} for title, target in links]
         if pages:
             listed.append({heading.strip(): pages})

@@ -1,4 +1,10 @@
-"""The facts that adoption reads from a host, with the script that prints them and its parser."""
+"""The facts that adoption reads from a host, with the script that prints them and its parser.
+
+If several etcd processes on a host use port 2379, the static Pod is the member. Without one, it is the process that
+root or a unit for etcd has started. If several candidates remain, `adopt` refuses, unless only one of them serves other
+hosts or is `etcd.service`. Another user's process is only selected if it is the only etcd, and the host has no
+`etcd.yaml` and no enabled `etcd.service`.
+"""
 
 import base64
 import posixpath

@@ -12,4 +12,16 @@ For example, `deploy(nr, hosts="master-1")` passes through these modules. Read t
 4. `situation` holds that observation with the expected state, and what the run has planned and done so far.
 5. `changes` plans the steps for master-1, locks the cluster and applies the steps.
 6. `outcome` runs the final checks and builds the cluster's report.
+
+These classes carry the values of a call:
+
+    class            one for each  holds
+    Command          call          what the command reads, plans, locks and checks, and its own arguments
+    RunOptions       call          the shared arguments, as they were passed
+    RunContext       call          RunOptions, resolved with the workspace
+    ClusterProgress  cluster       the last situation and plan, and the steps that are done
+    Situation        observation   Nornir, RunContext, the observation and DesiredState
+    DesiredState     observation   the expected cluster, its manifests or units, and the command's inputs
+    ApplyContext     plan          Nornir, DesiredState, and callbacks for events, lost locks and signals
+    StepWork         step          the step, DesiredState, the latest observation, and its additions to the report
 """

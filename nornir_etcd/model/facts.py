@@ -4,6 +4,10 @@ Every observation has each host's files, data directory, sockets and containers,
 alarms and certificates. A check or a planner declares which of the other facts it `needs`, and a run reads all that
 its checks and its planner need at once.
 
+Three rules keep an omission from doing harm. A planner gets all facts of the hosts unless it names fewer, and so does a
+user's check. If a host or a member shows a problem, the hosts are read again in full, because a remedy may draw on any
+fact. And the gate refuses an observation that lacks any of its facts (`plan.gate.dangers.gate_facts`).
+
 >>> from nornir_etcd.model.facts import Fact
 >>> Fact.BOOT in Fact.HOST, Fact.METRICS in Fact.HOST
 (True, False)

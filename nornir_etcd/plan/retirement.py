@@ -2,6 +2,8 @@
 
 All members stop together, so no quorum is needed at any point, and the same command continues an interrupted run. The
 data stays on the hosts under another name.
+
+Until the cluster is retired, it is still verified and backed up, and other changes are refused.
 """
 
 from collections.abc import Iterator

@@ -12,6 +12,9 @@ For example, a restore was killed after it had stopped the members:
     restore --abort    starts the old members again
 
 There is no journal, so the hosts look the same while that work is still running. Its locks then refuse a second run.
+
+A host with `etcd_member: absent` may be dead for good, so `verify` only reads it if it accepts or refuses a connection
+to etcd's port within half a second. `members plan` always reads it.
 """
 
 from collections.abc import Iterator

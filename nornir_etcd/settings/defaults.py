@@ -82,11 +82,11 @@ class Settings(BaseModel):
     )
     """Certificate that the client port serves."""
     etcd_server_key: NodePath = "{{ etcd_pki_dir }}/{{ 'server.key' if etcd_preset == 'kubeadm' else 'etcd-key.pem' }}"
-    """Private key of the client port's certificate. `verify` checks only its mode and owner."""
+    """Private key of the client port's certificate. `verify` checks it on the host."""
     etcd_peer_certificate: NodePath = "{{ etcd_pki_dir }}/{{ 'peer.crt' if etcd_preset == 'kubeadm' else 'etcd.pem' }}"
     """Certificate that the peer port serves."""
     etcd_peer_key: NodePath = "{{ etcd_pki_dir }}/{{ 'peer.key' if etcd_preset == 'kubeadm' else 'etcd-key.pem' }}"
-    """Private key of the peer port's certificate. `verify` checks only its mode and owner."""
+    """Private key of the peer port's certificate. `verify` checks it on the host."""
     etcd_trusted_ca: NodePath = "{{ etcd_pki_dir }}/{{ 'ca.crt' if etcd_preset == 'kubeadm' else 'ca.pem' }}"
     """CA with which etcd verifies its clients."""
     etcd_peer_trusted_ca: NodePath = "{{ etcd_trusted_ca }}"
@@ -118,7 +118,7 @@ class Settings(BaseModel):
     etcd_apiserver_key: NodePath = (
         "{{ ca_dir }}/apiserver-etcd-client{{ '.key' if etcd_apiserver_preset == 'kubeadm' else '-key.pem' }}"
     )
-    """Private key of the API server's client certificate. It is never read."""
+    """Private key of the API server's client certificate."""
     etcd_apiserver_manifest: NodePath = "{{ kube_base_dir }}/manifests/kube-apiserver.yaml"
     """Manifest of the static Pod of an API server on the host."""
 
@@ -202,7 +202,8 @@ class Settings(BaseModel):
     # With less than 2.5 s, a kubelet 1.36 had not forgotten the old Pod in 2 of 8 restarts, and took 15 to 17 s.
     etcd_restart_pause_ms: Annotated[int, BeforeValidator(values.duration(0, 60000, "milliseconds"))] = 3000
     """To restart a static Pod, its manifest is taken out and put back. This is the time between the end of the
-    container and putting it back. 0: replace the manifest in place, which takes twice as long."""
+    container and putting it back. 0: replace the manifest in place, which takes twice as long.
+    The host puts the manifest back even if the run is killed."""
     etcd_snapshot_timeout: Seconds = 600
     """Seconds for which the transfer of a snapshot may stall. Work that shows no progress, such as a step of a test
     restore, gets this time and 200 s more for each GB of the database."""
@@ -214,7 +215,8 @@ class Settings(BaseModel):
     # The default is from the example in https://etcd.io/docs/v3.5/op-guide/maintenance/ ("Auto Compaction").
     etcd_compaction_revisions: Entries = 1000
     """Number of newest revisions that `maintain` keeps when it compacts a database that is near its quota and that
-    nothing else compacts."""
+    nothing else compacts. It waits until etcd has twice as many. If API servers or a retention in revisions should
+    compact, it waits for 15 minutes without a compaction. A retention in time adds that time and one interval."""
     # The settings for the retention of backups are named after restic's `forget --keep-...`.
     etcd_backup_store: Annotated[str, BeforeValidator(backups.backup_location)] = "backups"
     """Where backups are stored: a folder on the controller, or `s3://BUCKET/PREFIX`."""
@@ -262,7 +264,8 @@ class Settings(BaseModel):
     """`verify` warns if the 99th percentile of the time for a backend commit is higher than this."""
     etcd_metrics_window: Annotated[int, BeforeValidator(values.duration(0, 300, "seconds"))] | None = None
     """Minimum time for which `verify` measures the disks. A longer time also finds a slow disk under little load. 0: do
-    not measure them. Default: `verify` waits 2 s, and only if a disk looks slow."""
+    not measure them. Default: `verify` waits 2 s, and only if a disk looks slow.
+    With `--only-changes`, the measurement begins at the last run."""
     etcd_read_warning_ms: Milliseconds = 500
     """`verify` warns if a linearizable read from a member takes longer than this."""
     etcd_index_lag_warning: Entries = 1000

@@ -1,4 +1,8 @@
-"""The passphrase of the CA's private key: from a prompt, or from the source named in the settings."""
+"""The passphrase of the CA's private key: from a prompt, or from the source named in the settings.
+
+If a CA key in the workspace only opens with the whole file as its passphrase, or in the file's own encoding, that
+passphrase is used.
+"""
 
 import io
 import os

@@ -2,6 +2,14 @@
 
 A guest runs Debian with systemd, containerd and the real kubelet. It is on the lab's bridge, and has no other route.
 Unlike other lab hosts, it is only reached by SSH, and its files are not visible on the machine.
+
+    with guests_for_tests(3, selinux=True) as lab:  # a Lab, except for `root`
+        lab.kill("node-2")  # loses what was not flushed
+        lab.start("node-2")
+
+The first test builds the guests' disk, in about two minutes. The kernel is Debian's User-Mode Linux, with one core.
+`kernel="qemu"` boots the guest's own kernel, and is much slower. While `make test` runs inside a guest, the machine's
+`vm.max_map_count` is raised.
 """
 
 from __future__ import annotations

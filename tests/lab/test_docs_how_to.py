@@ -101,6 +101,23 @@ NOT_TYPED = {
 }
 """Sections that no test types as they stand, with the reason."""
 
+MOTD = '''\
+from nornir_etcd import Run, runbook
+from nornir_etcd.cli import script
+from nornir_etcd.tasks import put_file
+
+
+@runbook
+def motd(run: Run) -> None:
+    """Warn users who log in."""
+    run.on_all_hosts(task=put_file, path="/etc/motd", text="This host runs etcd.\n")
+
+
+if __name__ == "__main__":
+    script(motd)
+'''
+"""A runbook that writes a file with `put_file`."""
+
 
 def play(section: tuple[str, str], directory: Path) -> str:
     page, title = section
@@ -143,8 +160,7 @@ def test_the_pages_work_one_after_the_other(workspace: Workspace) -> None:
 
 
 def test_the_runbook_that_writes_a_file_shows_its_diff_and_changes_it_once(workspace: Workspace) -> None:
-    (example,) = pages.sections("python/runbooks.md")["Write a file"]
-    (workspace.directory / "motd.py").write_text(example.text)
+    (workspace.directory / "motd.py").write_text(MOTD)
 
     def run(options: str = "") -> str:
         return pages.play([pages.Block("sh", f"python motd.py {options}")], workspace.directory)

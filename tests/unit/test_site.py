@@ -18,10 +18,8 @@ FRONT_PAGE = """\
 
 ## Start
 
-| page | see also |
-| --- | --- |
-| [`patch` hosts](how-to/patch.md) | [Unlisted](../README.md) |
-| [Security](../SECURITY.md) | |
+- [`patch` hosts](how-to/patch.md): see also [Unlisted](../README.md)
+- [Security](../SECURITY.md)
 """
 FILES = {
     "docs/README.md": FRONT_PAGE,

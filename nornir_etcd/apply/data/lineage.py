@@ -1,6 +1,8 @@
 """Checks whether the snapshot of a new backup descends from the previous backup. This module changes nothing.
 
 It also samples the keys that a new backup records for the next such check.
+
+Backups of early releases have no sample, so they are compared only by cluster ID and revision.
 """
 
 from __future__ import annotations

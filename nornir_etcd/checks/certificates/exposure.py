@@ -53,6 +53,9 @@ def _check_clients(check: Check, member: MemberState) -> Finding:
     demands a login. Without SSH, only the member's address and the URLs that it advertises there are tried. This
     finding stops no command.
 
+    etcd logs a refused attempt as `rejected connection`, with the server name `nornir-etcd.invalid`, by which your
+    alerts can ignore it. Attempts without TLS, with gRPC, or at a host name in `--endpoints` lack that name.
+
     Severity: critical if the address is not loopback, whatever a firewall does; warning on loopback. Also a warning if
     only a password protects the port, and etcd is older than 3.4.42, 3.5.28 or 3.6.9: these releases serve some calls
     without one (CVE-2026-33413), until you upgrade them.

@@ -53,6 +53,10 @@ def _check_unreadable(check: Check, member: MemberState) -> Findings:
     This reads a sample of the Secrets, and an example of each key that the last test restore has counted. Values of a
     KMS are not checked.
 
+    The host also requests up to 6 Secrets and `kube-system/nornir-etcd-absent` from its API server, with the kubelet
+    client certificate, and returns only the HTTP status. Without curl or that permission, only the names of keys are
+    compared.
+
     Severity: critical if the API server cannot read a value: every list of that resource then fails with HTTP 500. A
     warning if it may still have the key in memory, and loses it at its next start.
 

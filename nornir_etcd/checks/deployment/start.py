@@ -46,6 +46,10 @@ def _check_force_new_cluster(check: Check, member: MemberState) -> Finding:
 def _check_next_start(check: Check, member: MemberState) -> Finding:
     """Would the member start again if it stopped now?
 
+    A trial start is impossible for a changed script, a changed unit with `ExecStartPre=` or similar commands, a service
+    that runs Docker, or a process without a unit. A service needs systemd 238, and a Pod that does not run as root
+    needs containerd 1.7 or Docker.
+
     Severity: critical if it would not; advice if something has changed that only a trial start can test.
 
     Cause: The member's binary, its definition or a file that it reads has changed since it started.

@@ -68,9 +68,10 @@ def _check_data(check: Check, member: MemberState) -> Finding:
 def _check_hash(check: Check) -> Finding:
     """Do all members have the same keys and values at the same revision?
 
-    The check compares the hashes that the members have kept from a recent compaction by an API server, or lets them
-    scan small databases. Otherwise it is left to `nightly`, which compares their snapshots. So does `verify` if you
-    name this check, or if there is a sign of corruption.
+    The check compares the hashes that the members have kept from an API server's compaction before the last. That needs
+    etcd 3.5.5, and no restart since. Or it lets them scan databases with up to 1 MiB in use. Otherwise it is left to
+    `nightly`, which compares their snapshots. So does `verify` if you name this check, if kept hashes differ, or under
+    the alarm CORRUPT.
 
     Severity: advice if the comparison is left to `nightly`, and unknown if that has failed to make it. If `nightly` has
     found different data, it stays critical until a member is replaced, or the next night finds the same data.

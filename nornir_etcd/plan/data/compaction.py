@@ -2,6 +2,10 @@
 
 Normally the API servers or etcd's auto-compaction compact it. Their configuration does not show that they work, so the
 job is left to them only as long as compactions really happen.
+
+Nothing is waited for with a retention of 0, or if etcd has not carried out an API server's compactions. The interval of
+a retention in time is at most an hour. etcd 3.4 does not report when it last compacted, only whether it has since its
+start.
 """
 
 import math

@@ -74,11 +74,14 @@ class Member:
 
         Args:
             task: any Nornir task.
-            name: the step's name in the report; by default, the task's name, or the command of `shell`.
-            hide_output: keep the task's result, diff and exception text out of the report and the display.
+            name: the step's name in the report; by default, the task's name, the command of `shell`, or the
+                path of `put_file`.
+            hide_output: keep the task's result, diff and exception text out of the report and the display. Nornir
+                itself logs the exception of a subtask.
             in_dry_run: run the task in a dry run too, because it respects `task.is_dry_run()`. Otherwise, a dry run
                 only lists the task, and its result is empty.
-            arguments: the task's arguments.
+            arguments: the task's arguments. `severity_level=logging.INFO` shows a successful `read` without `-v`, as
+                `reads_only` does. `logging.DEBUG` hides any task that changes nothing.
         """
         from nornir_etcd.runbooks.custom.tasks import TaskCall
 
@@ -94,7 +97,8 @@ class Member:
         """Cordon the host's Kubernetes node, and evict its Pods. If a Pod stays, the runbook ends.
 
         The end of the turn uncordons the node when it is Ready, unless it was cordoned before. After a failed task or a
-        killed run, the next run of this runbook does. A host that is not a node is not drained.
+        killed run, the next run of this runbook does. A host that is not a node is not drained. A dry run lists the
+        Pods, and the disruption budgets that would block.
 
         Args:
             timeout: seconds until the Pods must be gone. Until then, it waits for disruption budgets.
@@ -108,6 +112,8 @@ class Member:
 
     def reboot(self, *, timeout: float = 600) -> None:
         """Check again that the machine may stop, reboot it, and wait until its members are healthy.
+
+        It never uses a soft reboot or kexec. A dry run only lists the step.
 
         Args:
             timeout: seconds until the host must be back.
@@ -157,11 +163,15 @@ class Plan:
         Args:
             task: carry out the steps only up to those of this task, such as `tasks.pull_image`. If the plan has none,
                 nothing happens. The steps that you do not name still run, at the latest when your function returns.
+                Between two calls, you can run your own tasks, `Run.backup` and `Run.verify`.
         """
         self._planned.apply(task)
 
     def one_at_a_time(self) -> Iterator[PlannedMember]:
-        """Apply the plan, and yield each member before it is restarted. The other steps run between the turns."""
+        """Apply the plan, and yield each member before it is restarted. The other steps run between the turns.
+
+        The member restarts when you call its `apply`, or when its iteration ends.
+        """
         turns = self._planned.turns()
         return self._session.loop(turns, lambda turn: PlannedMember(self._session, turn, self._planned))
 
@@ -219,7 +229,7 @@ class Run:
     ) -> AggregatedResult:
         """Run a task on all selected hosts at once, under the cluster's locks. See `Member.run`.
 
-        Nothing checks whether a member may stop, so the task must not disturb a member.
+        Nothing checks whether a member may stop, so the task must not disturb a member. A dry run only lists it.
         """
         from nornir_etcd.runbooks.custom.hosts import on_all_hosts
         from nornir_etcd.runbooks.custom.tasks import TaskCall
@@ -230,9 +240,9 @@ class Run:
     def one_at_a_time(self, is_done: Callable[[Member], object] | None = None) -> Iterator[Member]:
         """Yield the selected members under the cluster's locks, the leader last.
 
-        Before each turn, the gate checks that the whole machine may stop, and leadership is moved away from it. After
-        each turn, all members on the machine must be healthy again. While a host that is done has no healthy member,
-        only members that are down get a turn.
+        Before each turn, the safety checks ask whether the whole machine may stop, and leadership is moved away from
+        it. After each turn, all members on the machine must be healthy again. While a host that is done has no healthy
+        member, only members that are down get a turn.
 
         Args:
             is_done: a function that returns True if a member needs no turn, so that the same command can continue an
@@ -249,7 +259,7 @@ class Run:
         """Run a command, such as `nornir_etcd.maintain`, on this cluster. Findings do not end the runbook.
 
         Args:
-            command: the command's function.
+            command: the function of any command but `usage`.
             arguments: the command's arguments. The command also inherits the matching arguments of the runbook's call.
         """
         from nornir_etcd.runbooks.custom.commands import run_whole
@@ -257,7 +267,10 @@ class Run:
         return run_whole(self._session, command, arguments)
 
     def plan(self, command: Callable[..., Report], /, **arguments: Any) -> Plan:
-        """Observe the cluster, and return the plan of a command, such as `nornir_etcd.upgrade`. See `command`."""
+        """Observe the cluster, and return the plan of a command, such as `nornir_etcd.upgrade`. See `command`.
+
+        `diagnose`, `nightly`, `restore` and `undelete` only run as a whole.
+        """
         from nornir_etcd.runbooks.custom.planned import PlannedCommand
 
         return Plan(self._session, PlannedCommand(self._session, command, arguments))

@@ -15,11 +15,11 @@ from hypothesis import strategies as st
 from nornir.core.task import Result, Task
 
 import nornir_etcd
-from nornir_etcd import InventoryError, Member, Outcome, Plan, Report, Run, StepStatus, load_workspace, runbook
+from nornir_etcd import InventoryError, Outcome, Report, Run, StepStatus, load_workspace, runbook
 from nornir_etcd.report.document import from_json
 from nornir_etcd.tasks import put_file
 from tests.mentions import Mentions
-from tests.unit.program import ROOT, run
+from tests.unit.program import run
 from tests.unit.report.terminal import drawn
 from tests.unreachable_fleet import write_fleet
 
@@ -292,11 +292,3 @@ def test_a_script_may_import_a_name_only_for_the_type_checker(tmp_path: Path) ->
     done = run(sys.executable, "own.py", "--source", "a/b", "--count", "-3", cwd=tmp_path)
     assert (done.code, done.err) == (0, ""), done.out
     assert "b -2 False" in done.out
-
-
-def test_the_page_names_all_that_a_runbook_can_call() -> None:
-    page = (ROOT / "docs" / "python" / "runbooks.md").read_text(encoding="utf-8")
-    for kind in (Run, Member, Plan):
-        (rows,) = re.findall(rf"^\| `{kind.__name__}` \|.*\n.*\n((?:\|.*\n)+)", page, re.MULTILINE)
-        named = set(re.findall(r"`(\w+)", " ".join(row.split(" | ")[0] for row in rows.splitlines())))
-        assert named - {"name"} == {name for name in vars(kind) if not name.startswith("_")}

@@ -63,6 +63,8 @@ def test_the_classes_of_runbooks_have_the_listed_attributes() -> None:
     listed = {name: re.findall(r"\w+", row) for name, row in rows(PYTHON["Your own runbooks"]).items()}
     assert listed == {name: attributes(getattr(nornir_etcd, name)) for name in listed}
     assert len(listed) == 4
+    methods = {f"{kind}.{name}" for kind in listed for name in vars(getattr(nornir_etcd, kind)) if name[0] != "_"}
+    assert all(PYTHON[method].strip() for method in methods)
 
 
 def test_what_it_promises_to_checks_and_of_logs_exists() -> None:
