@@ -94,7 +94,7 @@ def test_any_pattern_that_fits_nothing_is_refused_in_one_line(pattern: str) -> N
     [
         ({"skip": ["*"]}, Mentions("no check", "`nornir-etcd checks`", without=["SSH"])),
         ({"check": ["cert"], "skip": ["cert.*"]}, Mentions("no check", without=["SSH"])),
-        ({"check": ["host"], "ssh": False}, Mentions("no check", "without SSH", "(host.unreachable need")),
+        ({"check": ["host"], "ssh": False}, Mentions("no check", "without SSH", "(host.unreachable needs")),
     ],
 )
 def test_a_selection_that_leaves_nothing_is_refused_since_nothing_would_be_ok(
