@@ -6,8 +6,8 @@
 - The slow link's rate is shared by all hosts, and the link runs on the same cores.
 - The sides take turns, in reverse order in every second round. Before each run, old data is deleted and the disk is
   flushed. A restore finds its source in the page cache. Afterwards, the keys of each member are counted.
-- On both sides, the members start at once, so etcd's initial corruption check waits 7 s for each of the two peers. By
-  hand, they also stop at once, and the leader waits 7 s for its transfer. nornir-etcd stops the leader last.
+- By hand, the members start at once, so etcd's initial corruption check waits 7 s for each of the two peers. They also
+  stop at once, and the leader waits 7 s for its transfer. nornir-etcd starts them apart, and stops the leader last.
 """
 
 from __future__ import annotations

@@ -1,11 +1,7 @@
-"""`python -m tests.reliability` writes the figures of docs/reliability.md, once for a release, from `make faults`.
-
-With `--walks FILE`, it only writes the table of the walks, from a JUnit file of tests/steps/test_walk.py.
-"""
+"""`python -m tests.reliability` writes the figures of docs/reliability.md, once for a release, from `make faults`."""
 
 from __future__ import annotations
 
-import argparse
 import sys
 from collections import Counter
 from pathlib import Path
@@ -14,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from benchmarks.page import with_block
 from hatch_build import RELEASE
-from tests.junit import latest_results, read_results
+from tests.junit import latest_results
 from tests.parts import PARTS, RESULTS
 
 if TYPE_CHECKING:
@@ -37,7 +33,7 @@ def with_figures(page: str, results: Sequence[Result]) -> str:
         "summary": _summary(results, cases),
         "cases": f"{_cases(cases)}\n\n{answered} The linearizability checker found {totals['violations']} violations.",
         "pauses": _pauses(cases),
-        "walks": walks_table(results),
+        "walks": walks_total(results),
         "slowness": slowness_table(results),
         "parsers": _parsers([result.figures for result in results if "examples" in result.figures]),
         "tests": f"{_folders(results)}\n\n{_not_passed(results)}\n\n{ran_with}",
@@ -45,14 +41,6 @@ def with_figures(page: str, results: Sequence[Result]) -> str:
     for name, text in blocks.items():
         page = with_block(page, name, text)
     return page
-
-
-def with_walks(page: str, file: Path) -> str:
-    """Return the page with the walks of a JUnit file. All other figures stay."""
-    results = list(read_results(file)) if file.is_file() else []
-    if not any("unfinished" in result.figures for result in results):
-        sys.exit(f"error: {file} has no walk; write it with `pytest tests/steps/test_walk.py --junit-xml={file}`")
-    return with_block(page, "walks", walks_table(results))
 
 
 def _summary(results: Sequence[Result], cases: Sequence[Figures]) -> str:
@@ -112,21 +100,13 @@ def _pauses(cases: Sequence[Figures]) -> str:
     return _table(("fault", "with a member to spare", "without"), rows)
 
 
-def walks_table(results: Iterable[Result]) -> str:
-    walks = [
-        result.figures | {"passed": result.outcome == "passed"}
-        for result in results
-        if "unfinished" in result.figures and result.outcome != "skipped"
-    ]
-
-    def row(name: str, own: Sequence[Figures]) -> tuple[str, ...]:
-        totals = (sum(walk.get(figure, 0) for walk in own) for figure in ("writes", "discarded", "lost"))
-        return (name, _share(own), *(f"{total:,}" for total in totals))
-
-    names = sorted({walk["unfinished"] for walk in walks}, key=str.lower)
-    rows = [row(name, [walk for walk in walks if walk["unfinished"] == name]) for name in names]
-    head = ("unfinished work", "walks", "acknowledged writes", "discarded by confirmed restores", "lost")
-    return _table(head, [*rows, row("in all", walks)])
+def walks_total(results: Iterable[Result]) -> str:
+    walks = [result.figures for result in results if "unfinished" in result.figures and result.outcome != "skipped"]
+    writes, discarded, lost = (sum(walk.get(name, 0) for walk in walks) for name in ("writes", "discarded", "lost"))
+    return (
+        f"In {len(walks)} walks, etcd acknowledged {writes:,} writes. "
+        f"Confirmed restores discarded {discarded:,}, and {lost:,} were lost."
+    )
 
 
 def slowness_table(results: Iterable[Result]) -> str:
@@ -145,11 +125,8 @@ def slowness_table(results: Iterable[Result]) -> str:
 
 
 def _parsers(parsers: Sequence[Figures]) -> str:
-    examples: Counter[str] = Counter()
-    for figures in parsers:
-        examples[figures["input"]] += figures["examples"]
-    rows = [*sorted(examples.items()), ("in all", examples.total())]
-    return _table(("input", "examples"), ((name, f"{count:,}") for name, count in rows))
+    inputs = sorted({figures["input"] for figures in parsers})
+    return f"It tried {sum(figures['examples'] for figures in parsers):,} examples of: {'; '.join(inputs)}."
 
 
 def _releases(results: Sequence[Result], program: str) -> str:
@@ -158,14 +135,8 @@ def _releases(results: Sequence[Result], program: str) -> str:
 
 
 def main() -> None:
-    """Write the page, if every part has a result, or only the table of the walks."""
-    parser = argparse.ArgumentParser(prog="python -m tests.reliability", description=__doc__)
-    parser.add_argument("--walks", type=Path, metavar="FILE", help="a JUnit file of tests/steps/test_walk.py")
-    file = parser.parse_args().walks
+    """Write the page, if every test has a result."""
     page = PAGE.read_text(encoding="utf-8")
-    if file:
-        PAGE.write_text(with_walks(page, file), encoding="utf-8")
-        return
     results = latest_results(RESULTS)
     if to_do := [str(part.number) for part in PARTS if not results.keys() >= set(part.tests)]:
         sys.exit(f"error: these parts have tests without a result: {', '.join(to_do)}; run `make faults`")

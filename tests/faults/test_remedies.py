@@ -1,6 +1,7 @@
 """Each fault in each kind of cluster: the printed advice removes it within three commands, or names work for a person.
 
 The faults of one kind follow each other on one cluster, which also shows that each repair has left it whole.
+Questions are answered with yes, and no command may advise itself. remedies.py has the test or reason for each finding.
 """
 
 from __future__ import annotations

@@ -1,4 +1,14 @@
-"""A power cut after each step. What the step has written must be on the disk, and the same command must complete."""
+"""A power cut after each step. What the step has written must be on the disk, and the same command must complete.
+
+The cut kills the controller too. A restore skips its comparison after a write, so that step gets none. Steps that run
+together share a cut, so all three hosts may lose their power at once. The guests write nothing back by themselves, and
+lose all that was not flushed. After the boot, all of this must hold:
+
+- Each file of nornir-etcd has the content, mode, owner and label that it had before the cut. So do the folders of the
+  data, and the programs in an image have their size.
+- A member that served starts by itself. If one does not serve, `verify` names the interrupted command.
+- That command completes, and no acknowledged write is lost. In a restore, that applies to writes to the restored data.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,15 @@
 """A command is killed, another is typed, and the printed advice is followed to its end, while clients write.
 
-docs/reliability.md describes the judgement.
+Each kind of unfinished work meets each of five commands. A seed draws the step, static Pods or services, one, three or
+five members, and whether to take a way back that the advice offers. Before half of the runs of `recover`, all disks but
+the newest are destroyed. A walk passes if all of this holds:
+
+- `restore` is never refused, nor is `recover` without a quorum. Any other refusal names a command in its first lines.
+- `nightly` saves its backup if a quorum answers.
+- The members are healthy voters of one cluster, with equal hashes. The API servers run, and no host shows unfinished
+  work.
+- Every acknowledged write is there. A confirmed restore may only discard those between its backup and the moment when
+  it begins to replace data. After `restore --abort`, none may be missing.
 """
 
 from __future__ import annotations

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from itertools import product
 
 import pytest
 
+from tests.junit import read_results
 from tests.lab.verdict import Attempt
-from tests.reliability import PAGE, with_walks
+from tests.reliability import walks_total
 from tests.steps.losses import Restore, lost_writes
 from tests.steps.pairs import COMMANDS, drawn_pairs
 from tests.steps.unfinished import MODES, UNFINISHED
@@ -80,7 +82,7 @@ def walked(outcome="", **figures):
     return f'<testcase name="walk"><properties>{properties}</properties>{outcome}</testcase>'
 
 
-def test_a_file_of_walks_changes_only_their_table(tmp_path):
+def test_the_page_counts_the_writes_of_all_walks_that_have_run(tmp_path):
     file = junit(
         tmp_path / "walks.xml",
         walked(unfinished="move", writes=900, discarded=40, lost=0),
@@ -88,16 +90,4 @@ def test_a_file_of_walks_changes_only_their_table(tmp_path):
         walked(unfinished="join", writes=100, discarded=2, lost=0),
         walked("<skipped/>", unfinished="upgrade"),
     )
-    before = PAGE.read_text(encoding="utf-8")
-    after = with_walks(before, file)
-    rows = (
-        "| join | 1 | 100 | 2 | 0 |\n| move | **1 of 2** | 1,200 | 40 | 7 |\n| in all | **2 of 3** | 1,300 | 42 | 7 |"
-    )
-    assert f"--- |\n{rows}\n\n<!-- /walks -->" in after
-    assert after.partition("<!-- walks -->")[0] == before.partition("<!-- walks -->")[0]
-    assert after.partition("<!-- /walks -->")[2] == before.partition("<!-- /walks -->")[2]
-
-
-def test_a_file_without_walks_is_refused(tmp_path):
-    with pytest.raises(SystemExit, match="has no walk"):
-        with_walks("", junit(tmp_path / "other.xml", walked(writes=1)))
+    assert re.findall(r"[0-9][0-9,]*[0-9]|[0-9]", walks_total(read_results(file))) == ["3", "1,300", "42", "7"]
