@@ -6,8 +6,8 @@ test_releases.py starts from files that the releases have left. Here their own c
 from __future__ import annotations
 
 import json
+import re
 import subprocess
-from importlib.metadata import distributions
 from typing import TYPE_CHECKING
 
 import pytest
@@ -20,10 +20,10 @@ from tests.lab import pages
 from tests.lab.controller_user import ENVIRONMENT, INSTALL_WHEELS, User, collect_wheels, without_routes
 from tests.lab.releases import FORMER, LATER, NEEDS_UPGRADE
 from tests.lab.runs import WAIVERS
-from tests.lab.workspace import ETCDCTL
+from tests.lab.workspace import ETCDCTL, Workspace
 from tests.unit.program import ROOT
 from tests.unit.releases import RELEASES
-from tests.unit.repository import publish
+from tests.unit.repository import git, publish
 from tests.unit.tools import need
 
 if TYPE_CHECKING:
@@ -35,6 +35,8 @@ pytestmark = [pytest.mark.lab, NEEDS_UPGRADE]
 
 FIRST = "927b9dc"
 """It has no backups, but saves a snapshot before an upgrade."""
+SECOND = "45a4f7b"
+"""The first with a requirements.lock."""
 PROGRAM = """
 from nornir import InitNornir
 from nornir_etcd import deploy, verify
@@ -54,13 +56,14 @@ def wheels(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def install(user: User, commit: str) -> None:
-    """Install a release with the tested dependencies: it has no upper bounds for those that came after it."""
+    """Install a release with the dependencies that it was tested with. Its bounds exclude some of today's."""
     argv = [need("git", "git"), f"--git-dir={ROOT}/.git", "rev-parse", "--verify", f"{commit}^{{commit}}"]
     resolved = subprocess.run(argv, capture_output=True, text=True, check=False, timeout=60)  # noqa: S603 - git
     if resolved.returncode:
         cannot_run(f"the commit {commit} is missing: run the tests in a complete clone")
-    pins = [f"{package.name}=={package.version}\n" for package in distributions() if package.name != "nornir-etcd"]
-    (user.home / "tested.txt").write_text("".join(pins))
+    lock = git(ROOT, "show", f"{SECOND if commit == FIRST else commit}:requirements.lock")
+    pins = re.findall(r"(?m)^\w[^\\\n]*", lock)  # with hashes, pip would refuse a Git URL
+    (user.home / "tested.txt").write_text("\n".join(pins))
     user.type(f"python3 -m venv {ENVIRONMENT}", user.home)
     user.type(f"pip install --constraint tested.txt git+{ROOT.as_uri()}@{resolved.stdout.strip()}", user.home)
 
@@ -105,6 +108,8 @@ def test_its_cluster_programs_reports_and_backup_work_after_the_update(
     (workspace / "own.py").write_text(PROGRAM)
     printed = user.type("python own.py", workspace)
     user.type("nornir-etcd verify --output before.json", workspace)
+    containers = Workspace(fresh_lab, workspace).containers()
+    assert all(containers.values())
 
     (user.home / "wheels").symlink_to(wheels)
     user.play([INSTALL_WHEELS], user.home, place=without_routes)
@@ -119,13 +124,15 @@ def test_its_cluster_programs_reports_and_backup_work_after_the_update(
     user.play(pages.sections("how-to/update.md")[""], workspace)
     for script in ("certs", "deploy", "members", "upgrade"):
         user.type(f"python runbooks/{script}.py --dry-run", workspace)
-    user.type("nornir-etcd deploy --output deploy.json", workspace)
+    user.type("nornir-etcd certs\nnornir-etcd deploy --output deploy.json", workspace)
     outcome = json.loads((workspace / "deploy.json").read_text())["clusters"][0]["outcome"]
-    assert outcome == ("changed" if commit == FIRST else "unchanged"), "the changelog names each restart"
+    assert outcome == ("changed" if commit == FIRST else "unchanged")
+    is_restarted = Workspace(fresh_lab, workspace).containers() != containers
+    assert is_restarted == (commit == FIRST), "the changelog names each restart"
 
     fresh_lab.run("node-1", f"{ETCDCTL} put /kept overwritten")
     if commit == FIRST:
         user.type("nornir-etcd restore --confirm example --file kept/*.db", workspace)
     else:
-        user.type("nornir-etcd backup check\nnornir-etcd restore --confirm example", workspace)
+        user.type("nornir-etcd backup check --rehearse\nnornir-etcd restore --confirm example", workspace)
     assert value(fresh_lab) == "saved"
