@@ -168,7 +168,7 @@ def test_clients_are_named_by_process_or_address() -> None:
     sockets = {"master-1": parse_sockets(first), "master-2": parse_sockets(second), "master-3": Unknown("no ss")}
     connected = ConnectedClients(sockets, frozenset({"192.0.2.1"}))
     assert list(client_notes(connected, deployed().state, ["master-1"])) == [
-        Mentions("API servers", "master-1", "ready"),
+        Mentions("API server on master-1", "ready"),
         Mentions("master-3", "not known", "no ss"),
         Mentions("192.0.2.1 (this machine", "2001:db8::50", "calico-node on master-2", without=["etcd on", "kube-api"]),
     ]
