@@ -5,6 +5,7 @@ from __future__ import annotations
 import signal
 from collections import defaultdict
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import pytest
 from hypothesis import settings
@@ -14,6 +15,9 @@ from tests import tiers
 from tests.effort import PROFILE, TRIES
 from tests.last_line import LastLine
 from tests.temporary import OwnFolder
+
+if TYPE_CHECKING:
+    from collections.abc import Generator
 
 TESTS = Path(__file__).parent
 settings.load_profile(PROFILE)
@@ -73,6 +77,18 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     for mark in item.iter_markers("cannot_run"):
         if reason := mark.args[0]:
             cannot_run(reason)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call(item: pytest.Function) -> Generator[None]:
+    try:
+        return (yield)
+    except Exception, pytest.fail.Exception:
+        if item.get_closest_marker("lab") and (folder := item.funcargs.get("tmp_path")):
+            from tests.host_logs import save_host_logs  # noqa: PLC0415 - unit tests start without the lab
+
+            save_host_logs(item.funcargs.values(), folder)
+        raise
 
 
 def group_of(nodeid: str) -> str:
