@@ -50,7 +50,8 @@ def place(  # noqa: PLR0913 - what its manifest says
     keyfile: str = f"{PKI}/etcd-key.pem",
     pki: str = PKI,
     servers: str = OWN,
-    lingers: int = 2,
+    lingers: int = 60,
+    grace: int = 2,
     more_flags: dict[str, str] | None = None,
 ) -> None:
     """Let an API server run on a host, or run with other files: its manifest is replaced by a rename.
@@ -63,7 +64,9 @@ def place(  # noqa: PLR0913 - what its manifest says
         keyfile: of that.
         pki: the host's folder that its container sees as /etc/kubernetes/pki.
         servers: its endpoints.
-        lingers: seconds that it needs to end; a real one takes 60.
+        lingers: seconds that it needs to end after SIGTERM, as a real one does. If it ended before its member has
+            restarted, its successor would hold up the kubelet.
+        grace: seconds after which a kubelet that stops it kills it; 30 for a real one.
         more_flags: by name without dashes.
     """
     root = lab.root(node)
@@ -83,7 +86,9 @@ def place(  # noqa: PLR0913 - what its manifest says
         **(more_flags or {}),
     }
     staged = folder / "manifest"
-    staged.write_text(yaml.safe_dump(_pod(address, flags, pki, FOREVER if lingers == FOREVER else 30), sort_keys=False))
+    staged.write_text(
+        yaml.safe_dump(_pod(address, flags, pki, FOREVER if lingers == FOREVER else grace), sort_keys=False)
+    )
     staged.chmod(0o600)
     staged.replace(root / MANIFEST[1:])
 

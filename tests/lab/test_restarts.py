@@ -41,7 +41,7 @@ DROPPED = ("raft proposal dropped", "Deadline Exceeded")
 
 
 def with_apiservers(
-    lab: Lab, directory: Path, nodes: tuple[str, ...] = NODES, lingers: int = 2, **data: str
+    lab: Lab, directory: Path, nodes: tuple[str, ...] = NODES, lingers: int = 60, **data: str
 ) -> Workspace:
     workspace = Workspace(lab, directory)
     workspace.inventory(data=ONE_LEADER | data)
@@ -89,7 +89,7 @@ def lost_writes(lab: Lab, run: Run, since: float) -> list[str]:
 
 
 def test_an_api_server_with_one_member_ends_first_and_its_kubelet_never_waits(fresh_lab: Lab, tmp_path: Path) -> None:
-    workspace = with_apiservers(fresh_lab, tmp_path, lingers=60)
+    workspace = with_apiservers(fresh_lab, tmp_path)
     assert workspace.run("certs").code == 0  # for the new API servers
     verified = workspace.verify("--check", "apiserver")  # a warning, such as of a slow disk, would hide the advice
     assert [finding["subject"] for finding in verified.findings("apiserver.endpoints", "advice")] == list(NODES)
