@@ -21,7 +21,7 @@ from tests.guests.cluster import MODES, GuestCluster
 from tests.guests.lab import guests_for_tests
 from tests.guests.power_cuts import PowerCuts
 from tests.lab.releases import LATER
-from tests.steps.scenarios import serves_other
+from tests.steps.jobs.certificates import serves_other
 from tests.steps.stage import FIVE, THREE
 from tests.steps.trial import member_differences
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.lab.writer import Writer
-from tests.steps.scenarios import deployed, succeed
+from tests.steps.jobs.job import deployed, succeed
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -17,7 +17,8 @@ from tests.lab.upgrades import upgraded
 from tests.lab.workspace import Workspace
 from tests.mentions import Mentions
 from tests.steps.boundaries import Boundary, HeldRun
-from tests.steps.scenarios import new_flag, new_release, succeed
+from tests.steps.jobs.deployment import new_flag, new_release
+from tests.steps.jobs.job import succeed
 from tests.steps.stage import THREE, Stage
 from tests.steps.trial import RUN_TIMEOUT, first_line
 

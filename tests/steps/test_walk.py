@@ -19,8 +19,8 @@ import time
 import pytest
 
 from tests.steps.cases import SEED
+from tests.steps.jobs.job import deployed, succeed
 from tests.steps.pairs import drawn_pairs
-from tests.steps.scenarios import deployed, succeed
 from tests.steps.unfinished import RESTORE
 from tests.steps.walk import WRITES, Walk
 

@@ -36,7 +36,8 @@ if TYPE_CHECKING:
     from tests.lab.verdict import Verdict
     from tests.lab.workspace import Run
     from tests.steps.cases import Case
-    from tests.steps.scenarios import Job, Scenario
+    from tests.steps.jobs.job import Job
+    from tests.steps.scenarios import Scenario
     from tests.steps.stage import Stage
     from tests.steps.strikes import Struck
 

@@ -12,7 +12,9 @@ from tests.lab.certificates import start_apiserver
 from tests.lab.releases import NO_UPGRADE
 from tests.steps.boundaries import Boundary
 from tests.steps.inside import DEFRAGMENTATION, MOVE
-from tests.steps.scenarios import NARROW, UPGRADE, as_services, deployed, follower, lose_data, want
+from tests.steps.jobs.deployment import UPGRADE
+from tests.steps.jobs.job import as_services, deployed, follower, lose_data, want
+from tests.steps.jobs.members import NARROW
 from tests.steps.stage import FIVE, THREE
 
 if TYPE_CHECKING:

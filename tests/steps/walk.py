@@ -16,9 +16,9 @@ from tests.lab.workspace import MANIFEST, PROGRAM
 from tests.lab.writer import Writer
 from tests.steps.boundaries import HeldRun
 from tests.steps.inside import DEFRAGMENTATION, held_run
+from tests.steps.jobs.job import program, succeed
 from tests.steps.losses import Restore, lost_writes
 from tests.steps.pairs import COMMANDS
-from tests.steps.scenarios import program, succeed
 from tests.steps.stage import FIVE, comes_true
 from tests.steps.trial import INTERVAL, RUN_TIMEOUT, first_line, has_crashed, member_differences
 from tests.steps.unfinished import CLIENTS_READY, RECOVERY, STARTED_RESTORE, UNFINISHED, Cluster, lose_quorum
