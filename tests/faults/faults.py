@@ -168,7 +168,7 @@ class Faults:
         return pid
 
 
-def nothing_is_half(lab: Lab, node: str) -> None:
+def nothing_is_half(lab: Lab, node: str, *, has_expired_ca: bool = False) -> None:
     """Hold that what stands on a host is whole, whatever happened: manifest, key, certificate and CA, or none."""
     root = lab.root(node)
     names = [path.name for path in (root / "etc/kubernetes/manifests").glob("*")]
@@ -177,10 +177,11 @@ def nothing_is_half(lab: Lab, node: str) -> None:
         text = (root / "etc/kubernetes/manifests" / name).read_text()
         assert yaml.safe_load(text)["kind"] == "Pod", f"{node}: {text}"
         assert text.endswith("\n"), f"{node}: {text}"
+    verify = "openssl verify -no_check_time" if has_expired_ca else "openssl verify"
     check = (
         f"cd {PKI}/etcd 2>/dev/null && [ -e etcd.pem ] || exit 0; "
         "cert=$(openssl x509 -in etcd.pem -noout -pubkey) && key=$(openssl pkey -in etcd-key.pem -pubout) && "
-        '[ "$cert" = "$key" ] && openssl verify -CAfile ca.pem etcd.pem'
+        f'[ "$cert" = "$key" ] && {verify} -CAfile ca.pem etcd.pem'
     )
     lab.run(node, check)
 

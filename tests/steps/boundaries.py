@@ -107,6 +107,7 @@ class HeldRun:
 
     def __init__(self, workspace: Workspace, argv: Sequence[str], boundary: Boundary | None = None) -> None:
         folder = workspace.directory
+        self.began = time.time()
         self._reached = folder / "reached"
         self._events = folder / "events.jsonl"
         for path in (self._events, folder / "report.json"):
@@ -143,6 +144,14 @@ class HeldRun:
         times = (event["time"] for event in self._starts() if action_of(event["step"]) == action)
         return min((datetime.fromisoformat(text).timestamp() for text in times), default=None)
 
+    def steps(self, status: str = "") -> frozenset[tuple[str, str]]:
+        """Return the action and the host of the steps that have begun, or else have ended with this status."""
+        events = [event for event in self._read("step-finished") if event["status"] == status]
+        return frozenset((action_of(event["step"]), event["host"]) for event in (events if status else self._starts()))
+
     def _starts(self) -> list[dict[str, str]]:
+        return self._read("step-started")
+
+    def _read(self, kind: str) -> list[dict[str, str]]:
         lines = self._events.read_text(encoding="utf-8").splitlines() if self._events.exists() else []
-        return [event for event in map(json.loads, lines) if event["event"] == "step-started"]
+        return [event for event in map(json.loads, lines) if event["event"] == kind]

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
     from nornir_etcd.lab.node import Node
 
-OF_CONTROLLER = ("certs", "backups")
+OF_CONTROLLER = ("certs", "backups", "ca")
 """The folders of a workspace that share its disk. Logs and reports are elsewhere, or there would be nothing to read."""
 ROOMY = "32g"
 

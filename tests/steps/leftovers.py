@@ -33,17 +33,22 @@ ON_HOSTS = (
     r"/etc/kubernetes/pki/apiserver-etcd-client(-key)?\.pem",
     rf"(/etc/kubernetes/pki/(etcd/)?|{GENERATION})(ca\.pem|etcd\.pem|etcd-key\.pem|\.\.data)",
     "/run/nornir-etcd/lock",
+    r"/var/lib/nornir-etcd-history\.jsonl",
     rf"/etc/systemd/etcd\.service\.former(-{TIME})?",
     rf"/var/lib/etcd(/member)?\.removed-{TIME}/.*",
 )
 """Patterns of what a command leaves on purpose."""
-AFTER_FAILED_RECOVERY = (*ON_HOSTS, rf"/etc/kubernetes/etcd\.yaml\.stopped-{TIME}")
+AFTER_FAILED_RECOVERY = (rf"/etc/kubernetes/etcd\.yaml\.stopped-{TIME}",)
 """The manifest of a member without data is not put back, since that member would start empty."""
+AFTER_EXPIRY = (r"(/etc/kubernetes/pki/etcd|certs/\w+(/authorities/etcd-\w+)?)/ca\.(pem|crt)\.former",)
+"""An expired CA stays beside the new one, on the hosts and on the controller."""
+AFTER_ADOPTION = (r"certs/\w+/former-[\dTZ.]+/(ca|client)(-key)?\.pem",)
+"""The controller keeps the CA that it had before, and its certificate."""
 ON_CONTROLLER = (
     r"(config|hosts|groups|defaults)\.yaml|nornir\.log|out|err|report\.json|events\.jsonl",
     r"certs/\w+/(\.gitignore|\.lock|trust\.json)",
     r"certs/\w+/(client|(authorities/etcd-\w+/)?ca|(members|apiservers)/node-\d)(-key)?\.pem",
-    rf"backups/(\.gitignore|\w+/{TIME}\.(json|proof|tar\.zst)|\w+/[0-9a-f]{{1,16}}\.start)",  # an ID is not padded
+    rf"backups/((\w+/)?\.gitignore|\w+/{TIME}\.(json|proof|tar\.zst)|\w+/[0-9a-f]{{1,16}}\.start)",  # an ID is not padded
 )
 
 
@@ -58,9 +63,12 @@ def listed(node: Node) -> set[str]:
     return temporary | set(node.run(LIST, check=False).stdout.splitlines())
 
 
-def leftovers(stage: Stage, before: dict[str, set[str]], *, recovery_failed: bool) -> Iterator[str]:
-    """Yield what is left that was not there before the command, and that it does not leave on purpose."""
-    meant = AFTER_FAILED_RECOVERY if recovery_failed else ON_HOSTS
+def leftovers(stage: Stage, before: dict[str, set[str]], kept: tuple[str, ...]) -> Iterator[str]:
+    """Yield what is left that was not there before the command, and that it does not leave on purpose.
+
+    `kept` has the patterns of what only this case may leave.
+    """
+    meant = (*ON_HOSTS, *kept)
     for host in stage.running:
         now = listed(stage.lab.node(host))
         new = now - before.get(host, set())
@@ -70,7 +78,7 @@ def leftovers(stage: Stage, before: dict[str, set[str]], *, recovery_failed: boo
     folder = stage.workspace.directory
     for path in sorted(folder.rglob("*")):
         name = str(path.relative_to(folder))
-        if path.is_file() and name not in before.get("", ()) and not _is_meant(name, ON_CONTROLLER):
+        if path.is_file() and name not in before.get("", ()) and not _is_meant(name, (*ON_CONTROLLER, *kept)):
             yield f"controller: {name}"
         if path.is_file() and b"PRIVATE KEY" in path.read_bytes() and path.stat().st_mode & 0o077:
             yield f"controller: readable key {name}"

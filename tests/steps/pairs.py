@@ -7,7 +7,8 @@ from itertools import cycle, islice
 from random import Random
 from typing import TYPE_CHECKING, NamedTuple
 
-from tests.steps.unfinished import MODES, RECOVER, RESTORE, UNFINISHED
+from tests.steps.jobs.data import RESTORE
+from tests.steps.unfinished import MODES, RECOVER, UNFINISHED
 
 if TYPE_CHECKING:
     from tests.steps.boundaries import Boundary

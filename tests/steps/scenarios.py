@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Literal, NamedTuple
 
 from tests.steps.inside import PUT_FILE, TRANSFER, TRIAL_START, WATCH
-from tests.steps.jobs import certificates, data, deployment, maintenance, members, own_runbooks
+from tests.steps.jobs import certificates, data, deployment, expired_ca, maintenance, members, own_runbooks
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -27,8 +27,9 @@ class Scenario(NamedTuple):
         command: the name of its function, or OWN_RUNBOOK.
         prepare: builds the cluster and the reason.
         hosts: the lab that it needs.
-        clients: `served` if the cluster accepts writes before the run, and `waiting` if not. `later` if the command
-            takes writes back, so that they can only be judged afterwards.
+        clients: `served` if the cluster accepts writes before the run, and `waiting` if not. `interrupted` if it
+            accepts them at first, and then stops. `later` if the command takes writes back, so that they can only be
+            judged afterwards.
         has_margin: whether the cluster can lose a member before the run.
         inside: a moment inside a step or the command, which meets each fault.
     """
@@ -36,7 +37,7 @@ class Scenario(NamedTuple):
     command: str
     prepare: Callable[[Stage], Job]
     hosts: Literal["pods", "services", "kubernetes"] = "pods"
-    clients: Literal["served", "waiting", "later"] = "served"
+    clients: Literal["served", "waiting", "interrupted", "later"] = "served"
     has_margin: bool = True
     inside: Boundary | None = None
 
@@ -53,12 +54,18 @@ SCENARIOS = {
     "new name": Scenario("certs", certificates.new_name),
     "renewal": Scenario("certs_renew", certificates.renewal),
     "new CA": Scenario("certs_rotate_ca", certificates.new_ca),
+    "expired shared CA": Scenario("certs", expired_ca.shared_ca, clients="interrupted"),
+    "expired CA of kubeadm": Scenario("certs", expired_ca.ca_of_kubeadm, clients="interrupted"),
     "new release": Scenario("upgrade", deployment.new_release),
     "other host": Scenario("members_apply", members.other_host),
+    "reviewed replacement": Scenario("members_apply", members.reviewed_replacement),
+    "retirement": Scenario("members_apply", members.retirement, clients="interrupted"),
     "dead host": Scenario("members_apply", members.dead_host, has_margin=False),
     "lost data": Scenario("members_apply", members.lost_data, has_margin=False),
     "backup": Scenario("backup", data.backup),
     "restore": Scenario("restore", data.restore, clients="later", inside=TRANSFER),
+    "called-off restore": Scenario("restore", data.unfinished_restore, clients="interrupted"),
+    "rebuilt control plane": Scenario("restore", data.rebuilt_control_plane, clients="later"),
     "lost quorum": Scenario("recover", data.lost_quorum, clients="waiting"),
     "free space": Scenario("maintain", maintenance.free_space),
     "stopped defragmentation": Scenario("maintain", maintenance.free_space_when_stopped),

@@ -13,7 +13,7 @@ from tests.faults.faults import nothing_is_half
 from tests.lab.membership import OUTAGE
 from tests.lab.workspace import MANIFEST
 from tests.lab.writer import Writer
-from tests.steps import leftovers
+from tests.steps import leftovers, records, reviews
 from tests.steps.boundaries import HeldRun
 from tests.steps.cases import SEED
 from tests.steps.inside import held_run
@@ -45,6 +45,8 @@ INTERVAL = 0.05
 """Seconds between two puts. Two cases share two cores."""
 LEAST = {"writes": 60, "reads": 5, "swaps": 3}
 """A history with fewer answered calls is void."""
+EARLY_WRITES = 10
+"""So many writes through each member come before a job's reason stops the cluster."""
 RUN_TIMEOUT = 420
 RESTART_TIMEOUT = 180
 """Seconds. A kubelet waits longer after each crash of a member."""
@@ -73,6 +75,7 @@ class Trial:
         figures: what was counted.
         actions: those of the first run's steps.
         transcript: what the runs have printed.
+        runs: what the test has seen of each.
         is_whole: whether it has ended with a cluster that works.
     """
 
@@ -84,6 +87,7 @@ class Trial:
     figures: dict[str, object] = field(default_factory=dict)
     actions: list[str] = field(default_factory=list)
     transcript: list[str] = field(default_factory=list)
+    runs: list[records.Witnessed] = field(default_factory=list)
     is_whole: bool = False
 
     def run(self) -> None:
@@ -91,23 +95,30 @@ class Trial:
         before = leftovers.present(self.stage)
         with ExitStack() as stack:
             writer = None if self.scenario.clients == "later" else stack.enter_context(self._writer(job))
+            if writer and job.begin:
+                writer.wait(EARLY_WRITES)
+                job.begin()
             run = self._first_run(job)
-            recovery_failed = self.scenario.command == "recover" and run.code != 0
+            kept = job.kept
+            if self.scenario.command == "recover" and run.code != 0:
+                kept += leftovers.AFTER_FAILED_RECOVERY
             if self.case is not None:
-                run = self._finish(HeldRun(self.stage.workspace, job.argv))
+                run = self._repeat(job)
             if run.code:
                 self.wrong.append(f"the same command does not complete: {first_line(run)}")
                 return
             if not comes_true(job.is_done, 10):
                 self.wrong.append("the command has completed, but its work is not done")
+            self.wrong += records.history_faults(self.stage.workspace, self.runs)
+            if job.revive:
+                job.revive()
             writer = writer or stack.enter_context(self._writer(job))
             writer.change(endpoints=list(map(self.stage.url, job.members)))
             writer.wait(LEAST["writes"] // len(job.members))
             self.wrong += self._against_clients(writer.stop())
         self.wrong += self._against_members(job)
         self.is_whole = True
-        left = leftovers.leftovers(self.stage, before, recovery_failed=recovery_failed)
-        self.wrong += (f"left: {line}" for line in left)
+        self.wrong += (f"left: {line}" for line in leftovers.leftovers(self.stage, before, kept))
 
     def _writer(self, job: Job) -> Writer:
         _, cert, key = self.stage.identity
@@ -132,15 +143,28 @@ class Trial:
             self.transcript.append(f"{case.fault}: {struck.hosts}; {case.boundary} of {host or 'the controller'}")
             held.release()
             run = self._finish(held)
-            if struck.persists() and {*struck.hosts} <= {*job.members}:  # a host that leaves concerns nobody
+            # A host that leaves concerns nobody. If all leave, the fault only matters if it has stopped the run.
+            matters = run.code != 0 if job.revive else {*struck.hosts} <= {*job.members}
+            if matters and struck.persists():
                 self.wrong += self._against_report(run, case.fault, struck)
         for name in self.stage.running:
             if self.scenario.hosts == "pods" and not self.stage.holds(name, "test -d /etc/kubernetes/stand-in"):
-                nothing_is_half(self.stage.lab, name)
+                nothing_is_half(self.stage.lab, name, has_expired_ca=job.has_expired_ca)
         if not job.is_intact():
             self.wrong.append("the fault has left a change half done")
+        if job.revive and run.code == 0 and not job.is_done():
+            self.wrong.append("the command has completed in spite of the fault, but its work is not done")
         if case.fault not in {CONTROLLER_KILLED, SSH_CUT}:
             self._let_members_return(case.fault)
+        return run
+
+    def _repeat(self, job: Job) -> Run:
+        """Run the same command again. If it refuses its outdated plan, follow its advice and review a new one."""
+        workspace = self.stage.workspace
+        run = self._finish(HeldRun(workspace, job.argv))
+        if reviews.is_outdated(run):
+            self.transcript.append(reviews.review(workspace, job.argv).out)
+            run = self._finish(HeldRun(workspace, job.argv))
         return run
 
     def _finish(self, held: HeldRun) -> Run:
@@ -148,6 +172,9 @@ class Trial:
         self.transcript.append(f"$ {' '.join(held.process.args)}\n{run.out}{run.err}exit code {run.code}")
         if has_crashed(run):
             self.wrong.append("a fault of the program itself")
+        self.runs.append(records.witnessed(held, run))
+        if self.runs[-1].is_reviewed:
+            self.wrong += reviews.review_faults(self.stage.workspace, run, self.runs)
         return run
 
     def _against_report(self, run: Run, fault: str, struck: Struck) -> Iterator[str]:

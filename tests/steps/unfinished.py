@@ -12,6 +12,7 @@ from tests.lab.certificates import start_apiserver
 from tests.lab.releases import NO_UPGRADE
 from tests.steps.boundaries import Boundary
 from tests.steps.inside import DEFRAGMENTATION, MOVE
+from tests.steps.jobs.data import RESTORE
 from tests.steps.jobs.deployment import UPGRADE
 from tests.steps.jobs.job import as_services, deployed, follower, lose_data, want
 from tests.steps.jobs.members import NARROW
@@ -24,7 +25,6 @@ if TYPE_CHECKING:
     from tests.steps.stage import Stage
 
 MODES = ("manifest", "systemd")
-RESTORE = "restore --confirm example"
 RECOVER = "recover --confirm example"
 CLIENTS_READY = "--clients-trust-new --clients-use-new"
 HEALTH_TIMEOUT = 60

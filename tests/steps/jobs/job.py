@@ -6,9 +6,12 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from tests.contract.releases import programs
+from tests.faults.faults import wait_for
 from tests.faults.images import forget_image
+from tests.lab import apiserver
+from tests.lab.in_place import adopted, vary_group
 from tests.lab.runs import WAIVED
-from tests.lab.workspace import ETCDCTL, PROGRAM
+from tests.lab.workspace import ETCDCTL, PROGRAM, QUICK_KUBELET
 from tests.steps.stage import THREE
 
 if TYPE_CHECKING:
@@ -29,6 +32,10 @@ class Job(NamedTuple):
         members: the hosts of the members afterwards.
         staying: those of them that are members all the time.
         is_intact: whether each thing that it changes is as before or as afterwards.
+        begin: gives the command its reason when clients have written, if that reason stops their writes.
+        revive: starts the members again on their data if the command ends the cluster, so that it can be judged.
+        has_expired_ca: whether the hosts' CA is expired until the command replaces it.
+        kept: patterns of the files that it leaves on purpose, unlike other jobs.
     """
 
     argv: tuple[str, ...]
@@ -36,6 +43,10 @@ class Job(NamedTuple):
     members: Sequence[str] = THREE
     staying: Sequence[str] = THREE
     is_intact: Callable[[], bool] = lambda: True
+    begin: Callable[[], None] | None = None
+    revive: Callable[[], None] | None = None
+    has_expired_ca: bool = False
+    kept: tuple[str, ...] = ()
 
 
 def program(words: str) -> tuple[str, ...]:
@@ -56,6 +67,21 @@ def deployed(stage: Stage, hosts: Sequence[str] = THREE, **data: object) -> None
         stage.workspace.deploy()
     else:
         stage.workspace.deployed()
+
+
+def adopt_kubeadm(stage: Stage) -> None:
+    """Build a cluster as kubeadm does, and continue in the workspace that `adopt` writes."""
+    stage.workspace.directory.mkdir()
+    stage.workspace = adopted(stage.lab, "kubeadm", stage.workspace.directory, size=3)
+    stage.cluster = "etcd"
+    vary_group(stage.workspace, **SETTINGS, **QUICK_KUBELET)
+
+
+def place_kubeadm_apiserver(stage: Stage, host: str, more_flags: dict[str, str] | None = None) -> None:
+    client = f"{apiserver.PKI}/apiserver-etcd-client"
+    files = {"cafile": f"{apiserver.PKI}/etcd/ca.crt", "certfile": f"{client}.crt", "keyfile": f"{client}.key"}
+    apiserver.place(stage.lab, host, **files, more_flags=more_flags)
+    wait_for(lambda: apiserver.alive(stage.lab, host), "the API server writes", 60)
 
 
 def as_services(stage: Stage, version: str = DEFAULT_VERSION) -> dict[str, object]:
