@@ -246,7 +246,7 @@ class ChangeRunner:
             if planned.steps:
                 history.append((planned, situation.content))
                 if any(step.action.changes and step.action.touches != "controller" for step in planned.steps):
-                    recording.begin(map(step_report, planned.steps))
+                    recording.begin((*applied.steps, *map(step_report, planned.steps)))
                 applied.notes += tuple(note for note in record_start(planned, situation) if note not in applied.notes)
                 context = self._context(situation)
                 waves = apply_in_turns(context, planned, situation.observation, must_finish=applied.must_finish)

@@ -1,7 +1,7 @@
 """Leaves the record of a run on the hosts. It travels with the signals of the host locks, and needs no answer."""
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from itertools import filterfalse
 
@@ -25,27 +25,35 @@ class Recording:
         situation: any reading of the cluster in this run.
         locks: the locks that the run holds.
         begun: the first record; None until `begin` is called.
+        announced: the label and the host of each step that a record has announced.
     """
 
     situation: Situation
     locks: ClusterLocks
     begun: Record | None = None
+    announced: set[tuple[str, str]] = field(default_factory=set)
 
     def __post_init__(self) -> None:
         """Ask Git now, because a step may write the shared CAs into the workspace."""
         self._commit = commit_of(workspace_folder(self.situation.nr.inventory.defaults.data))
 
     def begin(self, planned: Iterable[StepReport] = ()) -> None:
-        """Record that changes begin, unless that is done."""
-        if self.begun:
+        """Record that changes begin. A later call records the steps that are new, because the run may be killed."""
+        new = [step for step in planned if not only_prepares(step) and (step.label, step.host) not in self.announced]
+        if self.begun and not new:
             return
+        self.announced |= {(step.label, step.host) for step in new}
+        self.begun = self.begun or self._first_record()
+        self._send(self.begun, new, "begun")
+
+    def _first_record(self) -> Record:
         run = self.situation.run
         user, machine = this_user_and_machine()
         commit, dirty = self._commit
         # Any value but the version may be a secret.
         overrides = (run.options.overrides or {}).items()
         settings = [f"{name}={value if name == 'etcd_version' else '...'}" for name, value in overrides]
-        self.begun = Record(
+        return Record(
             run=run.id,
             at=datetime.now(tz=UTC),
             cluster=self.situation.cluster.name,
@@ -55,18 +63,19 @@ class Recording:
             commit=commit,
             dirty=dirty,
             reviewed=bool(run.reviewed),
-            changes=_hosts_by_action(planned),
             outcome="begun",
         )
-        self.locks.record(self.begun.line())
 
     def end(self, steps: Iterable[StepReport], outcome: Ending) -> None:
         """Record what these steps have changed and how the work has ended, if it has begun."""
         if self.begun:
             # A step that has failed may have done a part of its work.
             changed = (step for step in steps if step.changed or (step.status is StepStatus.FAILED and step.started_at))
-            fields = {"at": datetime.now(tz=UTC), "changes": _hosts_by_action(changed), "outcome": outcome}
-            self.locks.record(self.begun.model_copy(update=fields).line())
+            self._send(self.begun, changed, outcome)
+
+    def _send(self, first: Record, steps: Iterable[StepReport], outcome: Ending) -> None:
+        fields = {"at": datetime.now(tz=UTC), "changes": _hosts_by_action(steps), "outcome": outcome}
+        self.locks.record(first.model_copy(update=fields).line())
 
 
 def _hosts_by_action(steps: Iterable[StepReport]) -> dict[str, tuple[str, ...]]:

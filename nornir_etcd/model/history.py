@@ -1,12 +1,14 @@
 """The record that a run leaves on a cluster's hosts: its format, and how the hosts' records merge into one list.
 
-A run writes one line of JSON before its first change, and one after its last. A runbook may do so several times. The
-record is only for people: no step depends on it.
+A run writes one line of JSON before its first change, one whenever it is about to make changes that it has not
+announced yet, and one after its last. A runbook may do so several times. The record is only for people: no step
+depends on it.
 """
 
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from datetime import datetime, timedelta
+from itertools import takewhile
 from typing import Annotated, Literal, NamedTuple
 
 from pydantic import AfterValidator, AwareDatetime, BaseModel, ConfigDict, ValidationError
@@ -106,7 +108,9 @@ def merge_records(records: Iterable[Record]) -> list[PastRun]:
 def _past_run(records: Sequence[Record]) -> PastRun:
     last = records[-1]
     changes: dict[str, tuple[str, ...]] = {}
-    for record in (record for record in records if record.outcome != "begun" or record is last):
+    ended = [record for record in records if record.outcome != "begun"]
+    unended = takewhile(lambda record: record.outcome == "begun", reversed(records))
+    for record in (*ended, *reversed(list(unended))):
         for action, hosts in record.changes.items():
             changes[action] = tuple(sorted({*changes.get(action, ()), *hosts}))
     has_failed = last.outcome != "begun" and any(record.outcome == "failed" for record in records)

@@ -48,7 +48,8 @@ ON_CONTROLLER = (
     r"(config|hosts|groups|defaults)\.yaml|nornir\.log|out|err|report\.json|events\.jsonl",
     r"certs/\w+/(\.gitignore|\.lock|trust\.json)",
     r"certs/\w+/(client|(authorities/etcd-\w+/)?ca|(members|apiservers)/node-\d)(-key)?\.pem",
-    rf"backups/((\w+/)?\.gitignore|\w+/{TIME}\.(json|proof|tar\.zst)|\w+/[0-9a-f]{{1,16}}\.start)",  # an ID is not padded
+    r"backups/(\w+/)?\.gitignore",
+    rf"backups/\w+/({TIME}\.(json|proof|tar\.zst)|[0-9a-f]{{1,16}}\.start)",  # an ID is not padded
 )
 
 

@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 PREPARING = {Action.MOVE_LEADER, Action.PULL_IMAGE}
 CHANGING = {action.value for action in set(Action) - PREPARING if action.changes and action.touches != "controller"}
 """The history must have each step of these actions that has changed something."""
+ALWAYS_CHANGING = CHANGING | {"reboot", "put_file"}
+"""A killed run has no report that shows which tasks of a runbook have changed something. In the scenarios, these do."""
 
 type Steps = frozenset[tuple[str, str]]
 """The action and the host of each step. The host is empty for the controller."""
@@ -61,7 +63,7 @@ def witnessed(held: HeldRun, run: Run) -> Witnessed:
         held.began,
         run.code,
         is_reviewed="--plan" in held.process.args,
-        changed=frozenset(changed if plan else (step for step in held.steps("done") if step[0] in CHANGING)),
+        changed=frozenset(changed if plan else (step for step in held.steps("done") if step[0] in ALWAYS_CHANGING)),
         started=held.steps(),
         has_failed=any(step["status"] == "failed" or step["refusal"] for step in plan),
     )

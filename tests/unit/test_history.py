@@ -1,13 +1,18 @@
 """The records of runs: their size, how the hosts' files merge, and which run a fault follows."""
 
 from datetime import timedelta
+from types import SimpleNamespace
 
 from hypothesis import given
 from hypothesis import strategies as st
 
+from nornir_etcd.apply.steps import step_report
 from nornir_etcd.checks.onset import with_runs_before
 from nornir_etcd.engine.git import commit_of
+from nornir_etcd.engine.recording import Recording
 from nornir_etcd.model.history import MAX_LINE_BYTES, Record, merge_records, parse_records, run_before
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.step import Step
 from nornir_etcd.report.model import Finding
 from tests.unit.builders import NOW
 from tests.unit.repository import git
@@ -55,6 +60,22 @@ def test_a_run_that_was_killed_in_a_later_part_is_begun_and_a_failed_part_is_not
     assert (killed.outcome, list(killed.changes)) == ("begun", ["a", "b"])
     (failed,) = merge_records([record(0, "begun"), record(1, "failed"), record(2, "begun"), record(3, "done")])
     assert failed.outcome == "failed"
+
+
+def test_a_killed_run_shows_the_changes_of_all_its_rounds_and_each_is_sent_once():
+    sent = []
+    run = SimpleNamespace(id="a", name="certs", reviewed={}, options=SimpleNamespace(overrides=None))
+    nr = SimpleNamespace(inventory=SimpleNamespace(defaults=SimpleNamespace(data={})))
+    situation = SimpleNamespace(nr=nr, run=run, cluster=SimpleNamespace(name="c"))
+    recording = Recording(situation, SimpleNamespace(record=sent.append))
+    place, start, wait = (
+        step_report(Step("h", action, "")) for action in (Action.PLACE_FILES, Action.START_MEMBER, Action.AWAIT_MEMBER)
+    )
+    for planned in ([place], [place, start], [start, wait]):
+        recording.begin(planned)
+    (killed,) = merge_records(parse_records(b"".join(sent)))
+    assert (len(sent), killed.outcome) == (2, "begun")
+    assert list(killed.changes.items()) == [("place-files", ("h",)), ("start-member", ("h",))]
 
 
 def test_a_fault_only_began_during_a_run_if_its_whole_second_did():

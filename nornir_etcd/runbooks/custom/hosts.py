@@ -210,8 +210,10 @@ def _recorded(session: RunbookSession, recording: Recording) -> Iterator[None]:
     earlier = len(session.steps)
     outcome: Ending = "stopped"
     recording.begin()
+    session.recording = recording
     try:
         yield
         outcome = "stopped" if session.is_stopped else "done"
     finally:
+        session.recording = None
         recording.end(session.steps[earlier:], "failed" if session.has_failed else outcome)

@@ -13,6 +13,7 @@ from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.locks.cluster import ClusterLocks
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.context import RunContext
+from nornir_etcd.engine.recording import Recording
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.refusal import Refusal
@@ -70,6 +71,7 @@ class RunbookSession:
         parts: the reports of the finished parts of the runbook, in order. A part is a command or a series of steps.
         applied: the steps since the last finished part.
         locks: the locks that the runbook holds; None if it holds none.
+        recording: the record of its changes under these locks.
         first_state: the cluster's state before the first task that may change a host; None until then.
         done: the hosts that have had a turn, or that `is_done` has skipped.
         cordoned: the hosts whose nodes this runbook may have cordoned, each with the report's note if that stays so.
@@ -93,6 +95,7 @@ class RunbookSession:
     parts: list[ClusterReport] = field(default_factory=list)
     applied: Applied = field(default_factory=Applied)
     locks: ClusterLocks | None = None
+    recording: Recording | None = None
     first_state: ClusterState | None = None
     done: set[str] = field(default_factory=set)
     cordoned: dict[str, str] = field(default_factory=dict)

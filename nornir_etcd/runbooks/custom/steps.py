@@ -21,6 +21,8 @@ class StepEnd(NamedTuple):
 
 def carry_out(session: RunbookSession, step: StepReport, work: Callable[[], StepEnd]) -> None:
     """Call `work` between the step's events, and add the step to the report. An error of this package fails it."""
+    if session.recording:
+        session.recording.begin([step])
     announce = session.run.announcer(session.cluster)
     announce("step-started", host=step.host, step=step.id)
     started_at = datetime.now(tz=UTC)

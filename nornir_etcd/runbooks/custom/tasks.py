@@ -88,6 +88,8 @@ def run_task(session: RunbookSession, call: TaskCall, hosts: Sequence[str]) -> A
         for step in steps.values():
             session.add_step(step)
         return _empty_results(session.nr, call, hosts)
+    if session.recording and not call.reads:
+        session.recording.begin(steps.values())
     results = _run(session, call, steps, is_dry=is_dry)
     for host, step in steps.items():
         session.add_step(with_results(step, call, results[host], is_dry=is_dry))
