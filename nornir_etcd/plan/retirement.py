@@ -13,6 +13,7 @@ from nornir_etcd.exceptions import argument
 from nornir_etcd.model.apiserver import ApiServer
 from nornir_etcd.model.clients import ConnectedClients
 from nornir_etcd.model.cluster import quorum
+from nornir_etcd.model.observation import Disk
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.store_content import StoreContent
@@ -112,8 +113,26 @@ def _unclear_members(state: ClusterState) -> Iterator[Refusal]:
         if entry.id not in known and (entry.runs or is_minority):
             problem = f"member {entry.label} ({', '.join(entry.peer_urls)}) is not in the inventory, and would stay"
             yield Refusal("member.unlisted", state.name, problem, remedy="add its host, with `etcd_member: absent`")
-    silent = [member.name for member in state.members if is_running(member) and member.status is None]
-    if state.phase != "live" and 2 * len(silent) > len(ids):
+    silent = silent_hosts(state)
+    if state.phase != "live" and 2 * len(silent) > len(ids) and any(_may_have_quorum(state, host) for host in silent):
         problem = f"etcd runs on {', '.join(silent)} and does not answer, so it cannot be backed up"
         remedy = "`nornir-etcd verify` shows why; if it cannot be repaired, stop etcd there by hand"
         yield Refusal("etcd.unreachable", state.name, problem, remedy=remedy)
+
+
+def silent_hosts(state: ClusterState) -> list[str]:
+    """Return the hosts on which etcd runs and does not answer."""
+    return [member.name for member in state.members if is_running(member) and member.status is None]
+
+
+def _may_have_quorum(state: ClusterState, host: str) -> bool:
+    """Whether enough of the voters on a host's disk may run for a quorum.
+
+    A member that restarts after an interrupted run has cleared the other hosts never answers: it waits for them.
+    """
+    disk = state.observation.disks.get(host)
+    if not isinstance(disk, Disk) or not disk.members:
+        return True
+    stopped = {member.peer_url for member in state.members if member.host.is_idle}
+    voters = [entry for entry in disk.members if not entry.is_learner]
+    return sum(stopped.isdisjoint(entry.peer_urls) for entry in voters) >= quorum(len(voters))

@@ -1,16 +1,19 @@
 """Describes to the engine what `members apply` does with a cluster whose members are all absent."""
 
+from dataclasses import replace
+
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.model.unfinished import ALL_WORK
 from nornir_etcd.observe.apiserver import observe_leased_apiservers
 from nornir_etcd.observe.clients import observe_clients
+from nornir_etcd.observe.disks import observe_raft_logs
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.members.absence import is_retired
 from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.planner import Planner
-from nornir_etcd.plan.retirement import LeasedApiServers, plan_retirement
+from nornir_etcd.plan.retirement import LeasedApiServers, plan_retirement, silent_hosts
 from nornir_etcd.report.model import ClusterReport
 
 
@@ -19,7 +22,7 @@ def retirement_command(removal: Removal) -> Command:
     return Command(
         inputs=(removal,),
         hosts="with former",
-        reads=(read_users,),
+        reads=(read_users, read_stored_members),
         plans=Planner(plan_retirement, independent_of=ALL_WORK, refuses=(guards.differing_lists,), needs_hosts=False),
         preflight=Preflight(without_tls=None, checks=()),
         locks=Locks(etcd=None),  # The lock in etcd would end with the members.
@@ -34,6 +37,14 @@ def read_users(situation: Situation) -> Situation:
         return situation.with_inputs(LeasedApiServers())
     leased = LeasedApiServers(observe_leased_apiservers(situation.nr, state))
     return situation.with_inputs(leased, observe_clients(situation.nr, situation.cluster))
+
+
+def read_stored_members(situation: Situation) -> Situation:
+    """Read the disks if no quorum answers and a member is silent. They show whether it can have a quorum at all."""
+    if situation.state.phase == "live" or not silent_hosts(situation.state):
+        return situation
+    disks = observe_raft_logs(situation.nr, situation.cluster, situation.observation)
+    return replace(situation, observation=replace(situation.observation, disks=disks))
 
 
 def with_retirement(report: ClusterReport, situation: Situation) -> ClusterReport:
