@@ -87,6 +87,11 @@ class _ClusterSteps(NamedTuple):
     def steps_with(self, *actions: str) -> list[StepReport]:
         return [step for step in self.steps if step.action in actions]
 
+    def has_all(self, *actions: str) -> bool:
+        """Whether the plan has steps with these actions, and all of them count."""
+        planned = [step for step in self.cluster.plan if step.action in actions]
+        return bool(planned) and planned == self.steps_with(*actions)
+
     def hosts(self, *actions: str) -> set[str]:
         return {step.host for step in self.steps_with(*actions)}
 
@@ -241,7 +246,7 @@ def _leaf_certificate_count(cluster: ClusterData, host: str) -> int:
 
 def _other_phrases(work: _ClusterSteps) -> _CountedPhrases:
     yield from ((phrase, len(work.hosts(*actions))) for actions, phrase in _BY_HOSTS.items())
-    yield from ((phrase, 1) for actions, phrase in _BY_CLUSTERS.items() if work.steps_with(*actions))
+    yield from ((phrase, 1) for actions, phrase in _BY_CLUSTERS.items() if work.has_all(*actions))
     for step in work.steps_with(Action.MAKE_LEADER)[-1:]:
         yield SummaryPhrase("make", "made", f"{step.host} the leader", f"{step.host} the leader of {{}} clusters"), 1
     yield from _object_phrases(work)

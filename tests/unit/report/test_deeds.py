@@ -94,6 +94,7 @@ def test_without_work_it_says_when_a_renewal_is_due() -> None:
         ("add-learner 3; remove-member 3", "start-learner 3", "promote-member 3", ""),
         (f"{RESTORE}; put-back 123", "start-apiserver 1", "keep-former-data 123", ""),
         ("rebuild-data 1; replace-data 1; put-back 1", "start-restored-member 1", "keep-former-data 1", ""),
+        ("retire-member 2", "retire-member 1", "retire-member 3", ""),
     ],
 )
 def test_after_a_failure_the_error_comes_first_and_only_finished_work_counts(
