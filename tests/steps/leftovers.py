@@ -48,6 +48,7 @@ ON_CONTROLLER = (
     r"(config|hosts|groups|defaults)\.yaml|nornir\.log|out|err|report\.json|events\.jsonl",
     r"certs/\w+/(\.gitignore|\.lock|trust\.json)",
     r"certs/\w+/(client|(authorities/etcd-\w+/)?ca|(members|apiservers)/node-\d)(-key)?\.pem",
+    r"certs/\w+/(members|apiservers)/node-\d\.replaces",
     r"backups/(\w+/)?\.gitignore",
     rf"backups/\w+/({TIME}\.(json|proof|tar\.zst)|[0-9a-f]{{1,16}}\.start)",  # an ID is not padded
 )
