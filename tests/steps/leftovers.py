@@ -50,6 +50,7 @@ ON_CONTROLLER = (
     r"certs/\w+/(client|(authorities/etcd-\w+/)?ca|(members|apiservers)/node-\d)(-key)?\.pem",
     r"certs/\w+/(members|apiservers)/node-\d\.replaces",
     r"backups/(\w+/)?\.gitignore",
+    r"\.nightly/\.gitignore|(\.nightly|backups)/\w+/nightly\.last",
     rf"backups/\w+/({TIME}\.(json|proof|tar\.zst)|[0-9a-f]{{1,16}}\.start)",  # an ID is not padded
 )
 
