@@ -145,6 +145,8 @@ class Trial:
             run = self._finish(held)
             # A host that leaves concerns nobody. If all leave, the fault only matters if it has stopped the run.
             matters = run.code != 0 if job.revive else {*struck.hosts} <= {*job.members}
+            if job.revive and case.fault == MEMBER_KILLED:  # The member is to stop, so only its kubelet is in the way.
+                struck = struck._replace(words="kubelet")
             if matters and struck.persists():
                 self.wrong += self._against_report(run, case.fault, struck)
         for name in self.stage.running:
