@@ -9,7 +9,15 @@ from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.report.data.step import REBOOT, TASK, TEST_RESTORE_ACTION, StepReport, StepStatus
+from nornir_etcd.report.data.step import (
+    AWAIT_APISERVER,
+    AWAIT_NODE,
+    REBOOT,
+    TASK,
+    TEST_RESTORE_ACTION,
+    StepReport,
+    StepStatus,
+)
 
 _ONLY_COPY = {TEST_RESTORE_ACTION, *(action.value for action in Action if not action.changes)}
 _ONLY_PREPARE = {Action.MOVE_LEADER, Action.PULL_IMAGE, Action.ISSUE_CLIENT, Action.IMPORT_CAS, Action.EXPORT_CAS}
@@ -42,7 +50,7 @@ def is_pending(step: StepReport) -> bool:
 
 def only_prepares(step: StepReport) -> bool:
     """Return whether a step only copies, waits or makes a change possible."""
-    return step.action in _ONLY_COPY or step.action in _ONLY_PREPARE
+    return step.action in _ONLY_COPY or step.action in _ONLY_PREPARE or step.task_name in {AWAIT_APISERVER, AWAIT_NODE}
 
 
 def changes_in(steps: Iterable[StepReport]) -> frozenset[Change]:

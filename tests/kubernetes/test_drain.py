@@ -19,7 +19,7 @@ from nornir_etcd.apply.nodes.marker import MARKER
 from nornir_etcd.engine.changes import STOPPED_NOTE
 from nornir_etcd.lab.provision import PAUSE_IMAGE
 from nornir_etcd.model.node import CORDON_ANNOTATION
-from nornir_etcd.runbooks.custom.turns import AWAIT_APISERVER
+from nornir_etcd.report.data.step import AWAIT_APISERVER
 from nornir_etcd.tasks import shell
 from nornir_etcd.testing import lab_for_tests, need_root, require_own_pid_namespaces
 from tests.kubernetes.plane import COMMAND_TIMEOUT, HOSTS, Plane, eventually

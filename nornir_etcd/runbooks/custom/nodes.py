@@ -15,6 +15,7 @@ from nornir_etcd.model.node import KubernetesNode, NodePod
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.drain import DrainOptions, budget_obstacles, loss_refusals
+from nornir_etcd.report.data.step import AWAIT_NODE
 from nornir_etcd.report.model import TASK, StepStatus
 from nornir_etcd.runbooks.custom.session import RunbookSession
 from nornir_etcd.runbooks.custom.steps import StepEnd, carry_out
@@ -89,7 +90,7 @@ class TurnNode:
             if self.session.run.dry_run:
                 del self.session.cordoned[self.host]
         elif is_back and self.was_ready:
-            self._step("await-node", "wait until the node is Ready", self._await_ready)
+            self._step(AWAIT_NODE, "wait until the node is Ready", self._await_ready)
 
     def _cordon(self, client: NodeClient, node: KubernetesNode) -> None:
         session = self.session

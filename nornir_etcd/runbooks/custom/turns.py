@@ -41,6 +41,7 @@ from nornir_etcd.plan.gate.steps import wave_refusal
 from nornir_etcd.plan.outages import Outage, outage_refusal, outages
 from nornir_etcd.plan.step import Step
 from nornir_etcd.plan.turns import hand_over_steps, machine_refusal, why_not_serving
+from nornir_etcd.report.data.step import AWAIT_APISERVER
 from nornir_etcd.report.model import REBOOT, TASK, StepStatus
 from nornir_etcd.runbooks.custom.nodes import TurnNode
 from nornir_etcd.runbooks.custom.session import RunbookEnded, RunbookSession
@@ -48,7 +49,6 @@ from nornir_etcd.runbooks.custom.steps import StepEnd, carry_out
 from nornir_etcd.runbooks.custom.tasks import TaskCall, run_task
 
 AGAIN = "run the same command again"
-AWAIT_APISERVER = "await-apiserver"
 _POLL_SECONDS = 1.0
 
 
