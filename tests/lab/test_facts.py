@@ -9,7 +9,7 @@ from nornir_etcd.checks import VERIFY_KINDS
 from nornir_etcd.engine import isolation
 from nornir_etcd.observe.host import observe_host
 from tests.lab.test_round_trips import NEVER_SLOW, seen
-from tests.lab.workspace import Workspace
+from tests.lab.workspace import FORGET_PODS, Workspace
 
 pytestmark = pytest.mark.lab
 
@@ -53,6 +53,7 @@ def test_each_check_finds_the_same_with_its_own_facts_as_in_a_full_verification(
     if fault != "none":
         workspace.lab.run("node-2", "mv /etc/kubernetes/manifests/etcd.yaml /root")
         workspace.await_stop("node-2")
+        workspace.lab.run("node-2", FORGET_PODS)  # Otherwise the kubelet does that between two verifications.
     with workspace.nornir() as nr:
         complete = verify(nr, check="*")
         assert bool(complete.count(Severity.CRITICAL)) == (fault != "none")

@@ -184,7 +184,7 @@ class Workspace:
         kept = f"/root/{saved.name}"
         nodes = [node.name for node in self.lab.nodes]
         if saved.exists():
-            shutil.copytree(saved, certificates)
+            shutil.copytree(saved, certificates, dirs_exist_ok=True)
             for node in nodes:
                 copy = f"cp -a {kept}/kubernetes/. /etc/kubernetes/ && cp -a {kept}/etcd /var/lib/"
                 self.lab.run(node, f"[ ! -d {kept} ] || {{ {copy}; }}")
@@ -197,7 +197,7 @@ class Workspace:
                 self.await_stop(node)
                 self.lab.run(node, f"cp -a /etc/kubernetes /var/lib/etcd {kept}/")
                 self.lab.run(node, FORGET_PODS)
-            shutil.copytree(certificates, saved)
+            shutil.copytree(certificates, saved, ignore=shutil.ignore_patterns("backup.key"))  # `init` makes that
         for node in nodes:
             self.lab.run(node, f"[ ! -d {kept} ] || cp -a {kept}/etcd.yaml {MANIFEST}")
         healthy = f"[ ! -d {kept} ] || until {ETCDCTL} endpoint health --cluster; do sleep 0.2; done"
