@@ -190,7 +190,9 @@ def _start_restored_member(task: Task, work: StepWork) -> Result:
         started = start_member(task, work._replace(observation=observation))
     else:
         started = task.run(task=restore.start_as_before, cluster=cluster)[0]
-        task.run(task=await_member, cluster=cluster, observation=observation, restarted=True)
+        # If an interrupted run has put the manifest back already, the kubelet starts no other container.
+        restarted = started.changed or not member.deploy_mode.is_run_by_kubelet
+        task.run(task=await_member, cluster=cluster, observation=observation, restarted=restarted)
     task.run(task=restore.disarm_alarms_of_former_members, cluster=cluster)
     return Result(task.host, changed=True, diff=started.diff)
 
