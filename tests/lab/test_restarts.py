@@ -186,8 +186,9 @@ def test_a_member_that_the_host_cannot_reach_is_no_endpoint(fresh_lab: Lab, tmp_
 def test_no_api_server_restarts_while_another_one_is_not_ready(fresh_lab: Lab, tmp_path: Path) -> None:
     workspace = with_apiservers(fresh_lab, tmp_path, ("node-1",))
     apiserver.place(fresh_lab, "node-2", servers="https://localhost:1")
-    run = workspace.run("apiservers", "--set", "etcd_health_timeout=4")
+    run = workspace.run("apiservers", "--set", "etcd_health_timeout=16")
     assert (run.code, apiserver.restarts(fresh_lab, "node-1")) == (3, 0)
+    assert Mentions("note:", "waiting up to 16 s", "API server on node-2") in run.err.splitlines()
     assert run.cluster["refusals"] == [Mentions("not changed", "no API server", "node-2")]
 
 
