@@ -288,10 +288,17 @@ def list_disagreement(state: ClusterState) -> Fault | None:
     """Return a fault if healthy members report different member lists; None if all lists agree.
 
     One of these members then belongs to another cluster, or has outdated data. So neither list can be trusted.
+
+    If the cluster that serves has only a minority of the members, another cluster counts even without a quorum. With
+    kubeadm's flags, a first member that has lost its data begins a cluster of its own, and the other may have the only
+    copy of the data.
     """
+    is_minority = state.cluster.declared and 0 < len(state.listed) < state.cluster.quorum
     reports: dict[object, tuple[MemberList, list[str]]] = {}  # each list, and who reports it
     for name, endpoint in state.observation.endpoints.items():
-        if is_healthy(endpoint) and not isinstance(members := endpoint.members, Unknown):
+        if isinstance(members := endpoint.members, Unknown):
+            continue
+        if is_healthy(endpoint) or (is_minority and members.cluster_id != state.cluster_id):
             entries = frozenset((info.id, frozenset(info.peer_urls), info.is_learner) for info in members.members)
             reports.setdefault((members.cluster_id, entries), (members, []))[1].append(name)
     if len(reports) < 2:  # noqa: PLR2004 - one list, or none

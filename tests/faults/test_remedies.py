@@ -258,7 +258,7 @@ def two_members_are_stopped(cluster):
     cluster.stop(NODE)
 
 
-@fault()
+@fault(kubeadm="which data is right")
 def two_members_have_lost_their_data(cluster):
     """With kubeadm's flags, the first member then begins a new cluster of its own."""
     two_members_are_stopped(cluster)

@@ -159,6 +159,13 @@ def test_without_the_replaced_data_it_is_unclear_which_one_to_keep_and_nothing_i
     assert not any(row.healthy for row in report(world).members)
 
 
+def test_one_member_that_serves_alone_does_not_outweigh_another_cluster_without_a_quorum() -> None:
+    """kubeadm's first member begins such a cluster if it has lost its data. The other may have the only copy."""
+    world = returned(back=(3,), off=(2,), kept=False)
+    for command in (MEMBERS, BACKUP):
+        assert Mentions("example:", "two clusters", "unclear") in as_lines(world.plan(command=command).refusals)
+
+
 def test_a_cluster_that_a_host_has_left_was_not_replaced() -> None:
     """The host has kept its data of the other cluster, which runs elsewhere and does not list the host any more."""
     assert not any(member.replaced_cluster for member in state(returned(left=True)).members)
