@@ -285,7 +285,7 @@ def outsiders(state: ClusterState) -> list[MemberState]:
 
 
 def list_disagreement(state: ClusterState) -> Fault | None:
-    """Return a fault if healthy members report different member lists; None if all lists agree.
+    """Return a fault if the members that count, normally the healthy ones, report different lists; otherwise None.
 
     One of these members then belongs to another cluster, or has outdated data. So neither list can be trusted.
 

@@ -239,7 +239,8 @@ def _check_split(check: Check) -> Finding:
     """Does only one cluster run on these hosts?
 
     Cause: A host that a recovery or a restore has skipped is back, and runs the previous cluster. Or healthy
-    members report different member lists: one belongs to another cluster, or has outdated data.
+    members report different member lists: one belongs to another cluster, or has outdated data. Or kubeadm's first
+    member has lost its data and begun a new cluster, while the old one has no quorum.
 
     Remedy: For a host that has come back, run the `nornir-etcd members apply` command in the finding: it renames the
     old data and adds the host as a new member. For a host that has started an empty cluster beside a healthy majority,
