@@ -108,6 +108,7 @@ class DataDirectory(NamedTuple):
     restored: tuple[str, ...] = ()  # the tokens of new clusters for which there is restored data not in use
     replaced: tuple[str, ...] = ()  # the tokens of restores that have replaced the data and are not complete
     former: tuple[tuple[int, int], ...] = ()  # member and cluster ID of all data that was set aside on the host
+    least_index: int = 0  # the raft index at which the last WAL file begins; etcd begins one every 64 MB
 
     @property
     def is_replacing(self) -> bool:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from nornir_etcd.model.commands import numbered_steps, set_data_aside_instruction, stop_instruction
 from nornir_etcd.model.fault import Fault
+from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:
     from collections.abc import Container, Sequence
@@ -24,15 +25,18 @@ def members_outside_majority(members: Sequence[MemberState], cluster_id: int) ->
 
 
 def _was_set_up_again(member: MemberState) -> bool:
-    """Whether a member's etcd was bootstrapped empty, and either has no writes or runs on a started member's host.
+    """Whether a member's etcd was bootstrapped empty, and either has no writes or runs on a started member's host."""
+    has_started = member.entry is not None and bool(member.entry.client_urls)
+    return _began_empty(member) and (has_started or not _may_have_writes(member))
+
+
+def _began_empty(member: MemberState) -> bool:
+    """Whether a member answers, and its cluster was bootstrapped without data.
 
     A new cluster begins at revision 1, and each write takes a raft entry. A restore begins a new raft log, so a
     revision above the raft index means restored data.
     """
-    status = member.status
-    if status is None or status.revision > status.raft_index:
-        return False
-    return not _may_have_writes(member) or (member.entry is not None and bool(member.entry.client_urls))
+    return member.status is not None and member.status.revision <= member.status.raft_index
 
 
 def _may_have_writes(member: MemberState) -> bool:
@@ -66,6 +70,26 @@ def two_clusters_fault(
     )
     both = "if both are in use, set another deploy_name for the hosts of one of them"
     return Fault(problem, f"{both}; if one is left from before a recovery, give up only that one; {choices}")
+
+
+def older_data_fault(members: Sequence[MemberState], serving: Sequence[MemberState]) -> Fault | None:
+    """Return a fault if the `serving` members began empty, and a host outside their list has a longer raft log.
+
+    IDs do not show this. etcd derives them from the flags, so kubeadm's first member begins again with its old member
+    ID and cluster ID, and the others then look as if they had been removed.
+    """
+    if not serving or not all(map(_began_empty, serving)):
+        return None
+    index = max(member.status.raft_index for member in serving if member.status)
+    unlisted = [member for member in members if member.entry is None and not member.replaced_cluster]
+    older = [member for member in unlisted if not isinstance(member.data, Unknown) and member.data.least_index > index]
+    if not older:
+        return None
+    new, old = (", ".join(member.name for member in group) for group in (serving, older))
+    problem = f"the cluster on {new} began empty, and the data on {old} has a longer history"
+    set_aside = [*map(stop_instruction, serving), *map(set_data_aside_instruction, serving)]
+    keep = numbered_steps([*set_aside, "run `nornir-etcd verify`"])
+    return Fault(problem, f"to keep the data on {old}: {keep}; to give it up: {rejoin_instructions(older)}")
 
 
 def rejoin_instructions(members: Sequence[MemberState]) -> str:

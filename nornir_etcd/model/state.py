@@ -38,7 +38,7 @@ from nornir_etcd.model.member_state import NOT_QUERIED, MemberState, known_statu
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
 from nornir_etcd.model.own_urls import peer_urls
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.model.split import members_outside_majority, two_clusters_fault
+from nornir_etcd.model.split import members_outside_majority, older_data_fault, two_clusters_fault
 from nornir_etcd.unknown import Unknown
 
 ClusterPhase = Literal["new", "starting", "live", "down"]
@@ -289,9 +289,9 @@ def list_disagreement(state: ClusterState) -> Fault | None:
 
     One of these members then belongs to another cluster, or has outdated data. So neither list can be trusted.
 
-    If the cluster that serves has only a minority of the members, another cluster counts even without a quorum. With
-    kubeadm's flags, a first member that has lost its data begins a cluster of its own, and the other may have the only
-    copy of the data.
+    If the cluster that serves has only a minority of the members, another cluster counts even without a quorum, and so
+    does older data on a disk. With kubeadm's flags, a first member that has lost its data begins a cluster of its own,
+    and the others may have the only copy of the data.
     """
     is_minority = state.cluster.declared and 0 < len(state.listed) < state.cluster.quorum
     reports: dict[object, tuple[MemberList, list[str]]] = {}  # each list, and who reports it
@@ -302,7 +302,7 @@ def list_disagreement(state: ClusterState) -> Fault | None:
             entries = frozenset((info.id, frozenset(info.peer_urls), info.is_learner) for info in members.members)
             reports.setdefault((members.cluster_id, entries), (members, []))[1].append(name)
     if len(reports) < 2:  # noqa: PLR2004 - one list, or none
-        return None
+        return older_data_fault(state.members, state.on(state.healthy)) if is_minority else None
     lists = (
         f"{', '.join(names)}: cluster {members.cluster_id:x} with {', '.join(info.label for info in members.members)}"
         for members, names in reports.values()

@@ -166,6 +166,28 @@ def test_one_member_that_serves_alone_does_not_outweigh_another_cluster_without_
         assert Mentions("example:", "two clusters", "unclear") in as_lines(world.plan(command=command).refusals)
 
 
+@pytest.mark.parametrize(
+    ("revision", "least_index", "is_unclear"),
+    [(5, 9000, True), (5, 0, False), (8000, 9000, False)],
+    ids=["began again", "others were removed", "restored by hand"],
+)
+def test_a_lone_member_is_only_doubted_if_it_began_empty_and_others_have_a_longer_log(
+    revision: int, least_index: int, is_unclear: bool
+) -> None:
+    world = deployed(3)
+    world.unlisted = frozenset({"master-2", "master-3"})
+    for number in (2, 3):
+        world[number].up = False
+        world[number].data = world[number].data._replace(least_index=least_index)
+    seen = world.observe()
+    lone = seen.endpoints["master-1"]
+    seen.endpoints["master-1"] = lone._replace(status=lone.status._replace(revision=revision, raft_index=9))
+    world.seen = seen
+    for command in (MEMBERS, BACKUP):
+        refusals = as_lines(world.plan(command=command).refusals)
+        assert (Mentions("master-1 began empty", "master-2, master-3 has a longer history") in refusals) == is_unclear
+
+
 def test_a_cluster_that_a_host_has_left_was_not_replaced() -> None:
     """The host has kept its data of the other cluster, which runs elsewhere and does not list the host any more."""
     assert not any(member.replaced_cluster for member in state(returned(left=True)).members)

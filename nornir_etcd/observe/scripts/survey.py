@@ -44,6 +44,7 @@ _ABSENT = r"(?m) '(/[^']*)': (?:No such file or directory|Not a directory)$"
 
 _FOLDER = r"(?m)^([^|\n]*)\|([0-7]{1,6})\|([^|\n]*)$"
 _PLAIN_PATH = r"(?a)(?:/(?!\.\.?(?:/|$))[\w.+@=,-]+)+"
+_WAL_FILE = r"[0-9a-f]{16}-([0-9a-f]{16})\.wal"  # a sequence number, and the raft index at which the file begins
 _SOURCE = r" src ([0-9a-fA-F.:]+)"
 _ADDRESS = r" inet6? ([0-9a-fA-F.:]+)"
 
@@ -365,10 +366,13 @@ def _present_data(output: HostOutput, paths: Layout, content: tuple[str, ...]) -
     wal = output["wal"]
     if wal.code:
         return Unknown(f"{paths.guard}/wal could not be read: {wal.stderr or 'no reason given'}")
+    dump, _, last_file = wal.stdout.partition("last ")
+    name = re.match(_WAL_FILE, last_file)
+    index = int(name[1], 16) if name else 0
     try:
-        head = bytes.fromhex("".join(wal.stdout.split()))
+        head = bytes.fromhex("".join(dump.split()))
         return (
-            DataDirectory("member", *member_and_cluster_id(head), content)
+            DataDirectory("member", *member_and_cluster_id(head), content, least_index=index)
             if head
             else _directory_without_wal(content, output["guard"])
         )

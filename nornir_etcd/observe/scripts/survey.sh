@@ -80,14 +80,18 @@ folders_above() {
     done
     [ $# -eq 0 ] || stat -c '%n|%a|%u' "$@"
 }
-# Prints the start of the WAL. With --wal-dir, it is in the folder of the WAL file that the member has open.
+# Prints the start of the WAL, and the name of its last file. With --wal-dir, the WAL is in the folder of the file that
+# the member has open.
 wal() {
     set -- "$guard"/wal/*.wal
     if [ ! -f "$1" ] && [ -f "$guard/snap/db" ] && pid=$(find_member 2>/dev/null); then
         folder=$(list_links "/proc/$pid/fd/" 2>/dev/null | sed -n 's/.* -> \(\/.*\)\/[0-9a-f-]*\.wal$/\1/p' | head -n 1)
         [ -z "$folder" ] || set -- "/proc/$pid/root$folder"/*.wal
     fi
-    [ ! -f "$1" ] || od -An -v -tx1 -N "$wal_head" "$1"
+    [ -f "$1" ] || return 0
+    od -An -v -tx1 -N "$wal_head" "$1" || return
+    shift $(($# - 1))
+    printf 'last %s\n' "${1##*/}"
 }
 # Prints the start of the WAL of each data directory that was set aside, one on each line. This includes the replaced
 # data that an interrupted restore has not renamed yet.

@@ -203,7 +203,7 @@ def test_the_ids_are_read_from_the_first_wal_file(tree: Tree) -> None:
     for name in ("0000000000000001-0000000000000010", "0000000000000000-0000000000000000"):
         tree.write(f"{tree.paths.guard}/wal/{name}.wal", wal(7, 8))
     tree.write(f"{tree.paths.guard}/wal/0.tmp", b"x")
-    assert tree.survey().data == DataDirectory("member", 7, 8, ("member",))
+    assert tree.survey().data == DataDirectory("member", 7, 8, ("member",), least_index=0x10)
 
 
 @pytest.mark.parametrize("kind", ["file", "dangling link", "loop"])
