@@ -34,7 +34,7 @@ class Labs:
     def __init__(self, stack: ExitStack) -> None:
         self._stack = stack
         self._kind = ""
-        self._lab: Lab
+        self.lab: Lab
         self._plane: Plane
 
     def stage(self, kind: str, directory: Path, folders: pytest.TempPathFactory) -> Stage:
@@ -42,7 +42,7 @@ class Labs:
             self._create(kind, folders)
         if kind == "kubernetes":  # it takes minutes to build, so its cases follow each other in one cluster
             return Stage(self._plane.workspace, "etcd")
-        return Stage(Workspace(wipe_hosts(self._lab), directory / "workspace"))
+        return Stage(Workspace(wipe_hosts(self.lab), directory / "workspace"))
 
     def discard(self) -> None:
         self._kind = ""
@@ -52,10 +52,10 @@ class Labs:
         self.discard()
         self._stack.close()
         hosts = {"hosts": 3, "kubernetes": kubernetes_programs()} if kind == "kubernetes" else HOSTS[kind]
-        self._lab = self._stack.enter_context(lab_for_tests("-steps", **hosts))
-        self._lab.each(move_to_memory)
+        self.lab = self._stack.enter_context(lab_for_tests("-steps", **hosts))
+        self.lab.each(move_to_memory)
         if kind == "kubernetes":
-            self._plane = Plane(self._lab, folders.mktemp("plane"))
+            self._plane = Plane(self.lab, folders.mktemp("plane"))
             self._plane.build()
             self._plane.adopt()
         self._kind = kind

@@ -45,7 +45,8 @@ def _run_members_with(stage: Stage, path: str, ca: str) -> None:
         stage.workspace.await_stop(host)
     for host in THREE:
         stage.lab.run(host, f"mv /root/etcd.yaml {MANIFEST}")
-    wait_for(lambda: stage.holds_everywhere("ss -Hltn sport = 2379 | grep ."), "the members listen")
+    # A kubelet may first wait 34 s for its API server, which cannot delete the mirror Pod without etcd.
+    wait_for(lambda: stage.holds_everywhere("ss -Hltn sport = 2379 | grep ."), "the members listen", 34 + 30)
 
 
 def _is_installed(stage: Stage, path: str) -> bool:
