@@ -157,7 +157,7 @@ def restarts(lab: Lab, node: str) -> int:
 
 
 def connections(lab: Lab, node: str) -> list[Line]:
-    """Give its new connections to etcd; each tells the SHA-256 of the certificate file that it has shown."""
+    """Give its new connections to etcd; each tells the SHA-256 of its CA file, and of the certificate it has shown."""
     return [line for line in log(lab, node) if line.text.startswith("connected ")]
 
 

@@ -106,7 +106,7 @@ class Storage:
             raise
         self._channels[target] = channel, made
         if shown:
-            say(f"connected certificate sha256={digest(shown)}")
+            say(f"connected cafile sha256={digest(self._cas)} certificate sha256={digest(shown)}")
         self.answered = time.monotonic()
         return int(answer.header.revision)
 

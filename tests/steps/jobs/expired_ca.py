@@ -17,7 +17,7 @@ from tests.lab.apiserver import PKI
 from tests.lab.workspace import MANIFEST
 from tests.steps.jobs.job import Job, adopt_kubeadm, place_kubeadm_apiserver, program, want
 from tests.steps.leftovers import AFTER_EXPIRY
-from tests.steps.stage import THREE
+from tests.steps.stage import THREE, comes_true
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -95,8 +95,10 @@ def ca_of_kubeadm(stage: Stage) -> Job:
         _run_members_with(stage, path, ca)
 
     def is_done() -> bool:
+        # If it has exited while its member was cut off, the kubelet backs off for 40 s.
+        writes = comes_true(lambda: apiserver.alive(stage.lab, "node-1"), 60)
+        # The line about its start may be missing from the log of a disk that was full.
         digest = hashlib.sha256(stage.identity[0].read_bytes()).hexdigest()
-        has_read_it = apiserver.starts(stage.lab, "node-1")[-1].text.endswith(digest)
-        return _is_installed(stage, path) and has_read_it and apiserver.alive(stage.lab, "node-1")
+        return _is_installed(stage, path) and writes and digest in apiserver.connections(stage.lab, "node-1")[-1].text
 
     return _signing(expire, is_done)
