@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import yaml
 
+from tests.faults.faults import wait_for
 from tests.lab.workspace import OF_ANY_LAB
 
 if TYPE_CHECKING:
@@ -97,6 +98,8 @@ def follow(workspace: Workspace, run: Run) -> list[str]:
         assert len(typed) < MOST, "\n".join([f"more than {typed}", *shown])
         assert is_changed or typed[-1:] != [command], "\n".join([f"`{command}` advises itself", *shown])
         typed.append(command)
+        if "wait up to 5 min for the kubelet" in remedy:
+            _await_members(workspace, run)
         if host:  # The same command on several hosts counts once.
             texts = " ".join(one["remedy"] for one in run.cluster["refused"])
             for each in {host, *(name for name, other in re.findall(COMMAND, texts) if name and other == command)}:
@@ -111,6 +114,11 @@ def follow(workspace: Workspace, run: Run) -> list[str]:
             shown.append(run.out)
     assert all(member["healthy"] for member in run.cluster["members"]), run.out
     return typed
+
+
+def _await_members(workspace: Workspace, run: Run) -> None:
+    for name in (member["name"] for member in run.cluster["members"]):
+        wait_for(lambda name=name: workspace.lab.run(name, "ss -Hltn sport = 2379").stdout, f"{name} listens", 300)
 
 
 def _type(workspace: Workspace, command: str) -> Run:

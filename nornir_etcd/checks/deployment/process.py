@@ -12,6 +12,7 @@ from nornir_etcd.etcd.http_ports import HTTP_URLS, NoHttp
 from nornir_etcd.etcd.log import START_ERROR, exit_reason, find_damage
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.etcd.versions import live_path, ready_path, version_or_none
+from nornir_etcd.model.commands import run_instruction
 from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.plan.corruption import corruption_evidence
@@ -126,9 +127,30 @@ def _with_remedy(reason: str, member: MemberState, state: ClusterState) -> tuple
     for error, remedy in DISK_REMEDIES.items():
         if re.search(error, reason, re.IGNORECASE):
             return reason, f"{remedy}; the data directory is {member.paths.data}"
-    if not state.cluster.managed:  # The member's files belong to another tool.
-        return reason, "correct that on the host; then run `nornir-etcd verify`"
-    return reason, f"{DEPLOY}: it corrects files that differ, and waits for the member"
+    if state.cluster.managed:
+        return reason, f"{DEPLOY}: it corrects files that differ, and waits for the member"
+    # The member's files belong to another tool.
+    remedy = "correct that on the host"
+    if _has_newer_certificates(member):
+        command = member.deploy_mode.restart_command
+        start = run_instruction(member, command) if command else "wait up to 5 min for the kubelet to start it"
+        remedy = f"its certificate files have changed since, so {start}"
+    return reason, f"{remedy}; then run `nornir-etcd verify`"
+
+
+def _has_newer_certificates(member: MemberState) -> bool:
+    """Whether a certificate or key was written in or after the second of the last start, so its log may be outdated."""
+    paths = member.paths
+    used = (
+        paths.certificate,
+        paths.key,
+        paths.trusted_ca,
+        paths.peer_certificate,
+        paths.peer_key,
+        paths.peer_trusted_ca,
+    )
+    written = max((member.host.files[path].mtime for path in used if member.host.has(path)), default=0)
+    return member.host.container is not None and 0 < member.host.container.created_ns // 10**9 <= written
 
 
 @check.member("container.second", HOST, "critical")

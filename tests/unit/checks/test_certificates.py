@@ -314,6 +314,17 @@ def kubeadm() -> World:
     return world
 
 
+@pytest.mark.parametrize(("written", "advice"), [(99, "correct that on the host"), (100, "wait up to 5 min")])
+def test_a_key_that_was_replaced_after_the_failed_start_needs_no_more_correction(written: int, advice: str) -> None:
+    world = kubeadm()
+    seen = world.seen.hosts["master-1"]
+    exited = replace(seen.container, state="CONTAINER_EXITED", created_ns=100_500_000_000)
+    key = {"/etc/kubernetes/pki/etcd/server.key": FileState("file", 0o600, "0:0", mtime=written)}
+    host(world, "master-1", containers=(exited,), files=seen.files | key)
+    world.seen.crash_logs["master-1"] = ("panic: tls: private key does not match public key",)
+    assert advice in findings(world)["container.down", "master-1"].remedy
+
+
 def test_kubeadms_certificates_are_read_at_their_own_paths() -> None:
     found = {key: one for key, one in findings(kubeadm()).items() if key[0].startswith(("cert.", "ca."))}
     assert {one.severity for one in found.values()} == {OK}
