@@ -89,7 +89,10 @@ def older_data_fault(members: Sequence[MemberState], serving: Sequence[MemberSta
     problem = f"the cluster on {new} began empty, and the data on {old} has a longer history"
     set_aside = [*map(stop_instruction, serving), *map(set_data_aside_instruction, serving)]
     keep = numbered_steps([*set_aside, "run `nornir-etcd verify`"])
-    return Fault(problem, f"to keep the data on {old}: {keep}; to give it up: {rejoin_instructions(older)}")
+    question = f"check whether the cluster on {new} has your keys"
+    return Fault(
+        problem, f"{question}; if not, keep the data on {old}: {keep}; if so, give it up: {rejoin_instructions(older)}"
+    )
 
 
 def rejoin_instructions(members: Sequence[MemberState]) -> str:
