@@ -276,6 +276,12 @@ class HostObservation:
         return self.containers[0] if not isinstance(self.containers, Unknown) and self.containers else None
 
     @property
+    def last_run(self) -> Container | None:
+        """The container with etcd's latest log: the newest, or the one before it while the newest is starting."""
+        containers = () if isinstance(self.containers, Unknown) else self.containers
+        return next((container for container in containers if not container.is_starting), self.container)
+
+    @property
     def pid(self) -> int:
         """The ID of the member's process; 0 if it has none, or that is not known."""
         process = self.process or self.last_start
@@ -290,8 +296,8 @@ class HostObservation:
 
     @property
     def is_down_since_boot(self) -> bool:
-        """Whether the newest container of etcd's Pod is from before the host's boot, so its log explains nothing."""
-        container = self.container
+        """Whether etcd's Pod has last run before the host's boot, so its log explains nothing."""
+        container = self.last_run
         if container is None or container.running or not container.pod or isinstance(self.boot, Unknown):
             return False
         return 0 < container.created_ns / 1e9 < self.boot.booted <= self.clock

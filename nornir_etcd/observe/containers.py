@@ -49,7 +49,7 @@ def observe_crash_logs(
 
 
 def read_crash_log(task: Task, cluster: Cluster, observation: ClusterObservation) -> Maybe[tuple[str, ...]]:
-    """Read the log of the host's newest etcd container.
+    """Read the log of etcd's last run on the host.
 
     Args:
         task: the Nornir task.
@@ -84,7 +84,7 @@ def truncated_lines(done: CompletedScript) -> list[str]:
 def read_container_log(
     host: Host, config: Config, member: Member, observation: HostObservation, lines: int
 ) -> CompletedScript | None:
-    """Return the last lines in the log of a host's newest etcd container.
+    """Return the last lines in the log of etcd's last run on a host.
 
     None if there is no container, or if it is older than the manifest or the boot: etcd was not started since.
 
@@ -98,7 +98,7 @@ def read_container_log(
     Raises:
         RemoteError: the command could not run on the host.
     """
-    container = observation.container
+    container = observation.last_run
     manifest = observation.files.get(layout(member.settings).definition)
     if container is None or (manifest is not None and container.created_ns / 1e9 < manifest.mtime):
         return None

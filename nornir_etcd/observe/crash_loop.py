@@ -16,8 +16,6 @@ def may_be_between_crashes(member: MemberState) -> bool:
     container = member.host.container
     if container is None or not isinstance(member.endpoint.status, Unknown):
         return False
-    # A service is in this state while it waits for its restart, and then has the log of its last run.
-    is_starting = container.state == "CONTAINER_CREATED" and bool(container.pod)
-    if container.running or is_starting:
+    if container.running or container.is_starting:
         return member.has_just_crashed
     return member.endpoint.client_port is True  # It ran just before or after its host was read.

@@ -52,11 +52,11 @@ def read_last_lines(task: Task, cluster: Cluster) -> Maybe[list[str]]:
         return unread
     member = cluster.member(task.host.name)
     runtime = member.deploy_mode.runtime
-    if host.container is None:
+    if host.last_run is None:
         problem = "there is no log, because the host has no etcd that runs or has run"
         remedy = f"read `{member.deploy_mode.start_log}` there"
         return Unknown(str(CommandFailed(problem, host=member.name, remedy=remedy)))
-    return _read_log_lines(task, cluster, runtime.last_lines(host.container.id, MAX_LOG_LINES))
+    return _read_log_lines(task, cluster, runtime.last_lines(host.last_run.id, MAX_LOG_LINES))
 
 
 def _read_log_lines(task: Task, cluster: Cluster, script: str) -> Maybe[list[str]]:

@@ -11,6 +11,7 @@ from nornir import InitNornir
 
 from nornir_etcd import clusters_in
 from nornir_etcd.apply.deployment.await_member import await_container
+from nornir_etcd.etcd.log import find_damage
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.containers import observe_crash_logs
@@ -60,6 +61,13 @@ def test_a_member_whose_wal_is_damaged_is_found_by_its_log(fresh_lab: Lab, tmp_p
         until = time.monotonic() + TWO_RESTARTS
         while time.monotonic() < until:  # At some of these moments, the member is between a restart and its next crash.
             assert evidence() == {"node-3": Mentions("refuses to start", "WAL", "checksum")}
+        # The kubelet has created the next container, which has no log yet.
+        observation = observe(nr, cluster)
+        host = observation.hosts["node-3"]
+        exited = next(container for container in host.containers if container.condition == "exited")
+        created = replace(exited, id="0" * 64, state="CONTAINER_CREATED", attempt=exited.attempt + 1)
+        observation.hosts["node-3"] = replace(host, containers=(created, exited))
+        assert find_damage(observe_crash_logs(nr, cluster, observation)["node-3"]) == Mentions("WAL", "checksum")
     finally:
         nr.close_connections()
 

@@ -87,7 +87,8 @@ def _evaluate_container(check: Check, member: MemberState, container: Container 
     if container.running:
         return check.ok(f"the {member.deploy_mode.run_noun} runs, {plural(container.attempt, 'restart')}")
     reason, remedy = explain_crash(member, check.state)
-    remedy = remedy or f"{DEPLOY}; if it does not start, read `{runtime.log_command(container.id)}` there"
+    log = runtime.log_command((member.host.last_run or container).id)
+    remedy = remedy or f"{DEPLOY}; if it does not start, read `{log}` there"
     return check.critical(f"etcd does not run{reason and f': {reason}'}", remedy)
 
 
@@ -150,7 +151,7 @@ def _has_newer_certificates(member: MemberState) -> bool:
         paths.peer_trusted_ca,
     )
     written = max((member.host.files[path].mtime for path in used if member.host.has(path)), default=0)
-    return member.host.container is not None and 0 < member.host.container.created_ns // 10**9 <= written
+    return member.host.last_run is not None and 0 < member.host.last_run.created_ns // 10**9 <= written
 
 
 @check.member("container.second", HOST, "critical")

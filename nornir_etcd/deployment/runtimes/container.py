@@ -27,6 +27,12 @@ class Container:
         return self.state == "CONTAINER_RUNNING"
 
     @property
+    def is_starting(self) -> bool:
+        """Whether the container is created but has not run, so it has no log yet."""
+        # A service is in this state while it waits for its restart, and then has the log of its last run.
+        return self.state == "CONTAINER_CREATED" and bool(self.pod)
+
+    @property
     def condition(self) -> str:
         """The state in a word that also fits a service, such as "exited"."""
         return self.state.removeprefix("CONTAINER_").lower()
