@@ -110,7 +110,7 @@ from nornir_etcd.tasks import put_file
 @runbook
 def motd(run: Run) -> None:
     """Warn users who log in."""
-    run.on_all_hosts(task=put_file, path="/etc/motd", text="This host runs etcd.\n")
+    run.on_all_hosts(task=put_file, path="/etc/motd", text="This host runs etcd.\\n")
 
 
 if __name__ == "__main__":
