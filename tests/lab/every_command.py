@@ -41,11 +41,12 @@ def result_of(run: Run) -> tuple[object, ...]:
 def results_without_change(workspace: Workspace, release: str) -> dict[object, tuple[object, ...]]:
     """Return the results of all commands that only read, and of the dry runs of the others."""
     planned = [*changes(release), ("certs", "rotate-ca"), ("apiservers",), ("recover",)]
-    results: dict[object, tuple[object, ...]] = {words: result_of(workspace.run(*words)) for words in READING}
-    results |= {words: result_of(workspace.run(*words, "--dry-run")) for words in planned}
-    for words in (("safe-to-stop", "node-3"), ("backup", "check", "--rehearse")):
+    # A test restore is recorded and changes later findings, so it comes first.
+    for words in (("backup", "check", "--rehearse"), ("safe-to-stop", "node-3")):
         run = workspace.finish(workspace.start(*words))
         assert run.code == 0, run.out + run.err
+    results: dict[object, tuple[object, ...]] = {words: result_of(workspace.run(*words)) for words in READING}
+    results |= {words: result_of(workspace.run(*words, "--dry-run")) for words in planned}
     again = workspace.directory.parent / "again"
     again.mkdir()
     code = adopt(workspace.lab, again).code
