@@ -55,7 +55,7 @@ class GuestCluster(Stage):
         _, cert, key = self.identity
         folder = self.workspace.directory.with_name("writer")
         urls = list(map(self.url, hosts))
-        return Writer(folder, urls, [(cert.parent, cert, key)], interval=0.2, seconds=7200, serves=serves)
+        return Writer(folder, urls, [(cert.parent, cert, key)], interval=0.2, serves=serves)
 
     def put(self, key: str) -> None:
         self.lab.run(self.hosts[0], f"{ETCDCTL} --command-timeout=30s put {key} value", timeout=60)

@@ -81,7 +81,7 @@ def writer_through_all(workspace: Workspace) -> Writer:
     (client,) = workspace.directory.glob("certs/*/client.pem")
     identity = (client.with_name("ca.pem"), client, client.with_name("client-key.pem"))
     urls = [f"https://{node.address}:2379" for node in workspace.lab.nodes]
-    return Writer(workspace.directory / "writer", urls, [identity], interval=0.2, seconds=1200)
+    return Writer(workspace.directory / "writer", urls, [identity], interval=0.2)
 
 
 def type_on(lab: Lab, node: str, *blocks: pages.Block) -> None:

@@ -156,9 +156,10 @@ class Writer:
         """End the writing, let every member be read, and return what came out.
 
         Raises:
-            AssertionError: the writer gave no verdict.
+            AssertionError: the writer had ended before, so it has missed something, or it gave no verdict.
         """
         process = self._running
+        assert process.poll() is None, f"the writer has ended: {self._file('err').read_text()[-2000:]}"
         assert process.stdin is not None
         process.stdin.close()
         process.wait(STOP_TIMEOUT)

@@ -62,7 +62,7 @@ IN_FLIGHT = 256  # writes that may wait for one member
 PROGRESS = 0.2  # seconds between two looks at how far it is
 READ_TRIES = 6
 SHARED_EVERY = 3  # writes to one call for a shared key
-MAX_SECONDS = 900.0
+MAX_SECONDS = 7200.0  # above the longest test on a busy machine; it only ends a writer whose test hangs
 # The writer's own end: writes in flight and their retry, each with a connection, then the reading.
 STOP_TIMEOUT = 4 * TIMEOUT + READ_TRIES * (TIMEOUT + READ_TIMEOUT + 1) + 30
 
