@@ -248,6 +248,8 @@ def test_a_writer_without_a_cluster_ends_with_its_reason(tmp_path: Path) -> None
     silent = Writer(tmp_path, [f"https://{loopback_addresses(1)[0]}:2379"], [identity(ca, ca.leaf("x"))], seconds=0.5)
     with pytest.raises(AssertionError, match="the writer has ended"), silent:
         pass
+    with pytest.raises(AssertionError, match="the writer has ended"):
+        silent.stop()
 
 
 def attempt(number: int, *, revision: int = 0, at: float = 0.0) -> Attempt:
