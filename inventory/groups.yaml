@@ -19,7 +19,7 @@ etcd:
     #   extras: {cacert: ca.crt, cert: healthcheck-client.crt, key: healthcheck-client.key}
   data:
     deploy_name: example
-    etcd_version: "3.5.36-0"  # newest 3.5 release in November 2026; the default is 3.5.16-0
+    etcd_version: "3.5.37-0"  # newest 3.5 release in December 2026; the default is 3.5.16-0
     # A private registry. Replace it with yours, or use the public images of Kubernetes:
     #   registry: registry.k8s.io
     #   registry_project: ""

@@ -1,7 +1,7 @@
 """Upgrade etcd one member at a time, without losing quorum.
 
 If you change this file, `nornir-etcd upgrade` runs it. Put your own task between any two: `run.on_all_hosts(task=...)`,
-or `member.run(task=...)` in the loop. Try it with `nornir-etcd upgrade --to 3.6.17-0 --dry-run`.
+or `member.run(task=...)` in the loop. Try it with `nornir-etcd upgrade --to 3.6.18-0 --dry-run`.
 """
 
 import nornir_etcd

@@ -56,7 +56,7 @@ def _bad(bad: versions.BadRelease) -> tuple[object, ...]:
 
 def page() -> str:
     """Return the page."""
-    header = ["minor", "newest known", "first without known security holes", "downgrade to the minor before"]
+    header = ["minor", "newest known", "TLS handshake fixed in", "downgrade to the minor before"]
     floors = [(floor.minimum, sentence(floor.why), _source(floor.source)) for floor in versions.UPGRADE_FLOORS]
     return blocks(
         TESTED,

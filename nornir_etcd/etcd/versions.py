@@ -36,8 +36,8 @@ The source is CHANGELOG-3.x.md. Older series no longer get fixes.
 """
 
 
-NEWEST: Final = (Version(3, 4, 45), Version(3, 5, 36), Version(3, 6, 17), Version(3, 7, 4))
-"""The newest release of each series, as of 18 November 2026. 3.4 no longer gets releases.
+NEWEST: Final = (Version(3, 4, 45), Version(3, 5, 37), Version(3, 6, 18), Version(3, 7, 5))
+"""The newest release of each series, as of 15 December 2026. 3.4 no longer gets releases.
 
 All advice names these releases. tests/unit/test_advised_releases.py holds the manual and the examples to them.
 """
@@ -193,7 +193,7 @@ def has_feature(version: Version, since: tuple[Version, ...]) -> bool:
 
 
 def security_floor(version: Version) -> Version | None:
-    """Return the oldest release of the same series without known security holes; None if there is none."""
+    """Return the release of the same series that fixes the TLS handshake; None if there is none."""
     return next((floor for floor in SECURITY_FLOOR if floor.series == version.series), None)
 
 

@@ -72,7 +72,7 @@ def hosts_by_image(clusters: Iterable[Cluster]) -> dict[Reference, list[str]]:
     for cluster in clusters:
         for member in cluster.members:
             if not member.is_prescribed("etcd_version"):
-                remedy = "pass the version to distribute, such as --set etcd_version=v3.5.36"
+                remedy = "pass the version to distribute, such as --set etcd_version=v3.5.37"
                 raise ImageError(cluster.name, found="the inventory does not set etcd_version", remedy=remedy)
             hosts.setdefault(parse_reference(member.settings.etcd_image), []).append(member.name)
     return dict(sorted(hosts.items(), key=lambda pair: str(pair[0])))

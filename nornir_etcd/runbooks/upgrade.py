@@ -37,7 +37,7 @@ def upgrade(
     accept_downtime: AcceptDowntime = False,
     to: Annotated[
         str | None,
-        Option("Target version, such as 3.6.17-0. Defaults to etcd_version. Required to downgrade.", "VERSION"),
+        Option("Target version, such as 3.6.18-0. Defaults to etcd_version. Required to downgrade.", "VERSION"),
     ] = None,
     update_kubeadm_config: Annotated[
         bool, Option("Pin this version in kubeadm's configuration. An imageTag that it has is always updated.")

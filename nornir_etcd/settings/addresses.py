@@ -196,7 +196,7 @@ def image_tag(reference: str) -> str:
 def tag_for_release(release: str, tag: str) -> str:
     """Return the image tag for a release in the style of an existing tag; empty if that style is unknown.
 
-    For example, the release 3.5.36 and the tag 3.5.21-0 give 3.5.36-0.
+    For example, the release 3.5.37 and the tag 3.5.21-0 give 3.5.37-0.
     """
     if not re.fullmatch(r"[0-9.]+", release) or not re.fullmatch(r"v?[0-9]+\.[0-9]+\.[0-9]+(-[0-9]+)?", tag):
         return ""

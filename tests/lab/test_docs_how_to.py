@@ -26,7 +26,7 @@ pytestmark = pytest.mark.lab
 
 IN_THE_LAB = {
     "master-": "node-",
-    "3.5.36-0": LATER,
+    "3.5.37-0": LATER,
     "rotate-ca": "rotate-ca --set etcd_ca=dedicated",
     "init . --yes": "init copy && cd copy && nornir-etcd init . --yes",
 }

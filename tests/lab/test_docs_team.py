@@ -21,7 +21,7 @@ pytestmark = [pytest.mark.lab, NEEDS_UPGRADE]
 
 PAGE = pages.sections("how-to/team.md")
 ORIGIN = "/opt/etcd.git"
-IN_THE_LAB = {"git@git.example.com:ops/etcd.git": ORIGIN, "3.5.36-0": LATER}
+IN_THE_LAB = {"git@git.example.com:ops/etcd.git": ORIGIN, "3.5.37-0": LATER}
 
 
 def blocks(title: str) -> list[str]:

@@ -52,9 +52,9 @@ def _require_version(check: Check, member: MemberState) -> tuple[Check, Version]
 
 @check.member("version.floor", ENDPOINT, "advice", rule=SECURITY)
 def _check_security_fixes(check: Check, member: MemberState) -> Finding:
-    """Does the member run a release without known security holes, and does its minor version still get fixes?
+    """Does the member's release have the security fix of the TLS handshake, and does its minor version still get fixes?
 
-    Cause: The release is older than a security fix, or its minor version no longer gets fixes.
+    Cause: The release is older than that fix, or its minor version no longer gets fixes.
 
     Remedy: Run `nornir-etcd upgrade --to VERSION` with the release in the finding, or a later one. Upgrade one minor
     version at a time.
@@ -71,7 +71,7 @@ def _check_security_fixes(check: Check, member: MemberState) -> Finding:
 
 
 def missing_fixes(version: versions.Version) -> Fault | None:
-    """Return why a release lacks security fixes, and to which one to upgrade; None if it has all known ones."""
+    """Return why a release is below the security floor, and to which one to upgrade; None if it is not."""
     if versions.is_end_of_life(version):
         remedy = f"upgrade to {versions.oldest_advised_release()} or later, one minor version at a time"
         return Fault(f"runs {version}: {version.major}.{version.minor} has ended and gets no fixes", remedy)

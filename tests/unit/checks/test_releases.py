@@ -57,17 +57,17 @@ def test_a_release_below_the_security_floor_is_an_advice(version: str, severity:
     ("version", "severity", "told"),
     [
         ("3.5.0", CRITICAL, "etcd#13766"),
-        ("3.5.2", CRITICAL, "upgrade to 3.5.36 or later"),
+        ("3.5.2", CRITICAL, "upgrade to 3.5.37 or later"),
         ("3.5.3", OK, ""),
         ("3.4.21", WARNING, "upgrade to 3.4.45 or later"),
         ("3.4.20", OK, ""),
         ("3.4.22", OK, ""),
-        ("3.5.5", WARNING, "upgrade to 3.5.36 or later"),
+        ("3.5.5", WARNING, "upgrade to 3.5.37 or later"),
         ("3.5.4", OK, ""),
         ("3.5.6", OK, ""),
-        ("3.5.36", OK, ""),
-        ("3.6.3", CRITICAL, "upgrade to 3.6.17 or later"),
-        ("3.7.3", CRITICAL, "upgrade to 3.7.4 or later"),
+        ("3.5.37", OK, ""),
+        ("3.6.3", CRITICAL, "upgrade to 3.6.18 or later"),
+        ("3.7.3", CRITICAL, "upgrade to 3.7.5 or later"),
         ("latest", UNKNOWN, "'latest'"),
     ],
 )
@@ -132,7 +132,7 @@ def test_if_nothing_is_declared_no_version_is_expected() -> None:
         ("3.5.30", OK, ""),
         ("3.5.16", CRITICAL, "do not restart it; run `nornir-etcd deploy`"),
         ("3.4.45", CRITICAL, "do not restart it; run `nornir-etcd deploy`"),
-        ("3.5.36", WARNING, "run `nornir-etcd deploy`"),
+        ("3.5.37", WARNING, "run `nornir-etcd deploy`"),
     ],
 )
 def test_a_program_that_another_tool_has_replaced_is_reported_while_the_former_one_runs(
@@ -142,7 +142,7 @@ def test_a_program_that_another_tool_has_replaced_is_reported_while_the_former_o
     assert (one.severity, one.remedy) == (severity, remedy)
 
 
-@pytest.mark.parametrize(("on_disk", "expected"), [("3.5.16", "3.5.30-0"), ("3.5.36", "3.5.36")])
+@pytest.mark.parametrize(("on_disk", "expected"), [("3.5.16", "3.5.30-0"), ("3.5.37", "3.5.37")])
 def test_an_older_program_on_the_disk_does_not_become_the_expected_release(on_disk: str, expected: str) -> None:
     state = evidence(with_program(on_disk)).state
     cluster = with_present_releases(state, upgrades=True)
@@ -164,4 +164,4 @@ def test_no_remedy_names_a_release_that_upgrade_refuses() -> None:
     world = deployed()
     status(world, "master-1", version="3.7.0")
     for code in ("version.floor", "version.bad"):
-        assert findings(world)[code, "master-1"].remedy.startswith("upgrade to 3.7.4 or later")
+        assert findings(world)[code, "master-1"].remedy.startswith("upgrade to 3.7.5 or later")

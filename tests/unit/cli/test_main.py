@@ -185,7 +185,7 @@ def test_the_help_of_upgrade_names_what_it_alone_has(tmp_path: Path) -> None:
     words = " ".join(told.out.split())
     assert (told.code, told.err) == (0, "")
     assert words == Mentions("Upgrade etcd", "quorum")
-    assert words == Mentions("--to VERSION", "3.6.17-0", "etcd_version")
+    assert words == Mentions("--to VERSION", "3.6.18-0", "etcd_version")
     assert words == Mentions("--pause", "confirmation")
 
 

@@ -118,7 +118,7 @@ def told(applied: Applied) -> list[tuple[str, StepStatus]]:
 def ground(monkeypatch: pytest.MonkeyPatch) -> Ground:
     """Three healthy members that are to be changed, with their images and a snapshot."""
     world = deployed(etcd_version="3.5.30-0")
-    world.want(etcd_version="3.5.36-0")
+    world.want(etcd_version="3.5.37-0")
     world.backups = (NOW,)
     world.inputs = (Rehearsal("skip"),)
     for node in world.nodes.values():
@@ -283,8 +283,8 @@ def test_the_operator_is_asked_between_members(ground: Ground) -> None:
     assert not ground.apply(operator).stopped
     margin = Margin(2, 3)
     assert operator.asked == [
-        Mentions("example", "master-3", "3.5.36-0", "follower", margin),
-        Mentions("example", "master-2", "3.5.36-0", "leader", margin),
+        Mentions("example", "master-3", "3.5.37-0", "follower", margin),
+        Mentions("example", "master-2", "3.5.37-0", "leader", margin),
     ]
 
 
@@ -342,9 +342,9 @@ def folder(tmp_path: Any, monkeypatch: pytest.MonkeyPatch) -> None:
 def test_a_long_path_advances_one_stage_per_run(monkeypatch: pytest.MonkeyPatch) -> None:
     world = deployed(etcd_version="3.4.35-0")
     found = look(monkeypatch, world, {"etcd_version": "3.6.14-0"})
-    assert [member.settings.etcd_version for member in found.cluster.members] == ["3.5.36-0"] * 3
-    assert all("ikubeops/etcd:3.5.36-0" in text for text in found.desired.definitions.values())
-    assert found.notes == (Mentions("stage 1 of 2", "3.4.35 -> 3.5.36 -> 3.6.14", "same command"),)
+    assert [member.settings.etcd_version for member in found.cluster.members] == ["3.5.37-0"] * 3
+    assert all("ikubeops/etcd:3.5.37-0" in text for text in found.desired.definitions.values())
+    assert found.notes == (Mentions("stage 1 of 2", "3.4.35 -> 3.5.37 -> 3.6.14", "same command"),)
     assert reading.read_again(UPGRADE, found, Fact.HOST | Fact.DEEP).notes == found.notes, (
         "the second look, with the locks, is at the stage"
     )
@@ -357,28 +357,28 @@ def test_the_step_that_kubeadm_takes_to_3_7_is_refused_with_the_right_releases(m
     planned, _ = changes.ChangeRunner(UPGRADE, UPGRADE.plans).make_plan(found)
     assert planned.steps == ()
     told = " ".join(as_lines(planned.refusals))
-    assert "upgrade to 3.6.17 or later first" in told
-    assert "choose 3.7.4 or later" in told
+    assert "upgrade to 3.6.18 or later first" in told
+    assert "choose 3.7.5 or later" in told
 
 
 @pytest.mark.costly
 @pytest.mark.usefixtures("folder")
-@pytest.mark.parametrize("version", ["3.5.36-0", "3.5.16-0"])
+@pytest.mark.parametrize("version", ["3.5.37-0", "3.5.16-0"])
 def test_one_minor_is_not_a_long_path(monkeypatch: pytest.MonkeyPatch, version: str) -> None:
-    found = look(monkeypatch, deployed(etcd_version=version), etcd_version="3.5.36-0")
-    assert (found.cluster.members[0].settings.etcd_version, found.notes) == ("3.5.36-0", ())
+    found = look(monkeypatch, deployed(etcd_version=version), etcd_version="3.5.37-0")
+    assert (found.cluster.members[0].settings.etcd_version, found.notes) == ("3.5.37-0", ())
 
 
 @pytest.mark.usefixtures("folder")
 def test_a_stage_that_was_interrupted_is_resumed(monkeypatch: pytest.MonkeyPatch) -> None:
     world = deployed(etcd_version="3.4.35-0")
-    world.want(etcd_version="3.5.36-0")
+    world.want(etcd_version="3.5.37-0")
     for node in world.nodes.values():
         node.images = frozenset({node.image, node.member.settings.etcd_image})
     world.write(world[1])
     world.settle()
     found = look(monkeypatch, world, {"etcd_version": "3.6.14-0"})
-    assert found.cluster.members[0].settings.etcd_version == "3.5.36-0"
+    assert found.cluster.members[0].settings.etcd_version == "3.5.37-0"
 
 
 @pytest.mark.costly
@@ -386,7 +386,7 @@ def test_a_stage_that_was_interrupted_is_resumed(monkeypatch: pytest.MonkeyPatch
 def test_what_hangs_on_the_version_is_that_of_the_stage(monkeypatch: pytest.MonkeyPatch) -> None:
     image = "{{ registry }}/for-{{ etcd_version }}/etcd:{{ etcd_version }}"
     found = look(monkeypatch, deployed(etcd_version="3.4.35-0"), {"etcd_version": "3.6.14-0"}, etcd_image=image)
-    assert found.cluster.members[0].settings.etcd_image == "registry.ikubeops.local/for-3.5.36-0/etcd:3.5.36-0"
+    assert found.cluster.members[0].settings.etcd_image == "registry.ikubeops.local/for-3.5.37-0/etcd:3.5.37-0"
 
 
 @pytest.mark.usefixtures("folder")
@@ -396,18 +396,18 @@ def test_a_stage_that_the_inventory_does_not_allow_is_refused_with_its_reason(mo
     found = look(monkeypatch, deployed(etcd_version="3.4.35-0"), **image)
     planned, _ = changes.ChangeRunner(UPGRADE, UPGRADE.plans).make_plan(found)
     assert planned.steps == ()
-    said = [line for line in as_lines(planned.refusals) if line.startswith("example: upgrade stage 3.5.36-0: ")]
+    said = [line for line in as_lines(planned.refusals) if line.startswith("example: upgrade stage 3.5.37-0: ")]
     assert len(said) == 1
-    assert "etcd_image: expected the tag 3.5.36-0" in said[0]
+    assert "etcd_image: expected the tag 3.5.37-0" in said[0]
 
 
 @pytest.mark.costly
 @pytest.mark.usefixtures("folder")
 def test_a_version_that_all_members_run_is_to_be_set_in_the_inventory_as_well(monkeypatch: pytest.MonkeyPatch) -> None:
-    expected = Mentions("etcd_version", "3.5.36-0", "inventory")
-    named = {"etcd_version": "3.5.36-0"}
+    expected = Mentions("etcd_version", "3.5.37-0", "inventory")
+    named = {"etcd_version": "3.5.37-0"}
     unchecked = UPGRADE._replace(checks=())
-    world = deployed(etcd_version="3.5.36-0")
+    world = deployed(etcd_version="3.5.37-0")
     for inventory, shown in (({}, True), ({"etcd_version": "3.5.30-0"}, True), (named, False)):
         seen = look(monkeypatch, world, named, **inventory)
         assert (expected in cluster_report(unchecked, ClusterProgress(seen)).notes) == shown
@@ -424,13 +424,13 @@ def test_members_that_an_upgrade_has_not_reached_are_held_to_their_own_release(
     monkeypatch: pytest.MonkeyPatch, upgraded: int
 ) -> None:
     world = deployed(etcd_version="3.5.30-0")
-    world.want(etcd_version="3.5.36-0")
+    world.want(etcd_version="3.5.37-0")
     for number, node in enumerate(world.nodes.values()):
         node.images = frozenset({node.image, node.member.settings.etcd_image})
         if number < upgraded:
             world.write(node)
             world.settle()
-    facts = look(monkeypatch, world, {"etcd_version": "3.5.36-0"}).evidence
+    facts = look(monkeypatch, world, {"etcd_version": "3.5.37-0"}).evidence
     findings = [finding for check in UPGRADE.checks for finding in check(facts)]
     codes = {one.code for one in findings if one.severity in (Severity.WARNING, Severity.CRITICAL)}
     assert not codes & {"manifest.drift", "flags.unequal", "member.version", "container.image", "image.digest"}
@@ -454,7 +454,7 @@ def run_whole(ground: Ground, monkeypatch: pytest.MonkeyPatch) -> Callable[..., 
     monkeypatch.setitem(steps.FUNCTIONS, Action.SAVE_BACKUP, lambda task, **_: Result(task.host))
 
     def run(**expected: Any) -> ClusterReport:
-        nr = nornir(etcd_version="3.5.36-0")
+        nr = nornir(etcd_version="3.5.37-0")
         ground.world.inputs = ()
         (cluster,), _ = clusters_in(nr.inventory)
         dry_run = expected.get("dry_run", False)

@@ -210,7 +210,7 @@ def test_a_host_whose_user_is_not_root_is_refused() -> None:
 def test_no_new_cluster_begins_with_a_release_that_may_not_start() -> None:
     (refused,) = as_lines(World(etcd_version="3.6.2-0").plan().refusals)
     assert refused.startswith("example: etcd 3.6.")
-    assert refused.endswith("; choose 3.6.17 or later")
+    assert refused.endswith("; choose 3.6.18 or later")
 
 
 def test_a_cluster_that_runs_such_a_release_is_deployed_as_any_other() -> None:

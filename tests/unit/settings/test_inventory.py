@@ -38,7 +38,7 @@ def test_the_inventory_as_shipped_is_one_cluster_of_three(monkeypatch: pytest.Mo
     assert cluster.initial_cluster == (
         "master-1=https://192.0.2.11:2380,master-2=https://192.0.2.12:2380,master-3=https://192.0.2.13:2380"
     )
-    assert cluster.members[0].settings.etcd_image == "registry.ikubeops.local/ikubeops/etcd:3.5.36-0"
+    assert cluster.members[0].settings.etcd_image == "registry.ikubeops.local/ikubeops/etcd:3.5.37-0"
 
 
 def test_the_inventory_as_shipped_checks_host_keys(monkeypatch: pytest.MonkeyPatch) -> None:

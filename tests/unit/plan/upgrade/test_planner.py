@@ -83,14 +83,14 @@ def test_the_image_is_pulled_and_a_backup_saved_from_a_follower_before_any_membe
         ["master-1/save-backup"],
     ]
     assert [one.action for one in found.steps[4:8]] == [*3 * ["rehearse-upgrade"], "upgrade-member"]
-    assert found.notes[0] == "upgrade path: 3.5.30 -> 3.5.36"
+    assert found.notes[0] == "upgrade path: 3.5.30 -> 3.5.37"
 
 
 @pytest.mark.parametrize(("size", "margin"), [(3, "keep the quorum"), (5, "survives 1 more failure")])
 def test_every_step_has_a_reason_and_an_undo_and_those_that_stop_a_member_name_who_stays(
     size: int, margin: str
 ) -> None:
-    world = upgrading(size, "3.6.14-0", "3.5.36-0")
+    world = upgrading(size, "3.6.14-0", "3.5.37-0")
     world.backups = ()
     world[1].images = frozenset({world[1].image})
     found = planned(world)
@@ -201,22 +201,22 @@ def test_a_selected_member_in_the_middle_is_the_only_one_that_changes(name: str)
 
 
 def test_a_run_that_has_nothing_to_do_reports_that() -> None:
-    assert planned(done(1, 2, 3)) == Plan(notes=("every member runs 3.5.36-0 already",))
+    assert planned(done(1, 2, 3)) == Plan(notes=("every member runs 3.5.37-0 already",))
     assert planned(deployed(1)) == Plan(notes=("every member runs 3.5.16-0 already",))
     world = done(1)
     assert planned(world, {"master-1"}) == Plan(
-        notes=(Mentions("3.5.36-0", "selected", "master-2 runs 3.5.30", "master-3 runs 3.5.30", without=["master-1"]),)
+        notes=(Mentions("3.5.37-0", "selected", "master-2 runs 3.5.30", "master-3 runs 3.5.30", without=["master-1"]),)
     )
     world[3].up = False
     assert planned(world, {"master-1"}).notes == (
-        Mentions("3.5.36-0", "selected", "master-2 runs 3.5.30", "master-3 does not report", without=["master-1"]),
+        Mentions("3.5.37-0", "selected", "master-2 runs 3.5.30", "master-3 does not report", without=["master-1"]),
     )
 
 
 def test_a_certificate_that_is_due_does_not_matter_if_nothing_is_to_be_done() -> None:
     world = done(1, 2, 3)
     world.store = world.store._replace(client=Pair())
-    assert planned(world).notes == ("every member runs 3.5.36-0 already",)
+    assert planned(world).notes == ("every member runs 3.5.37-0 already",)
 
 
 # Back to an older release
@@ -225,10 +225,10 @@ def test_a_certificate_that_is_due_does_not_matter_if_nothing_is_to_be_done() ->
 @pytest.mark.parametrize(
     ("old", "new", "members"),
     [
-        ("3.5.36-0", "3.5.30-0", ()),
-        ("3.6.17-0", "3.5.36-0", ()),
-        ("3.5.36-0", "3.5.30-0", (1,)),  # a downgrade was interrupted, or an upgrade that was begun with --to
-        ("3.5.36-0", "3.5.30-0", (1, 2)),
+        ("3.5.37-0", "3.5.30-0", ()),
+        ("3.6.18-0", "3.5.37-0", ()),
+        ("3.5.37-0", "3.5.30-0", (1,)),  # a downgrade was interrupted, or an upgrade that was begun with --to
+        ("3.5.37-0", "3.5.30-0", (1, 2)),
     ],
 )
 def test_an_older_release_must_be_named(old: str, new: str, members: tuple[int, ...]) -> None:
@@ -254,15 +254,15 @@ def test_an_older_release_must_be_named(old: str, new: str, members: tuple[int, 
 
 
 def test_a_downgrade_that_was_interrupted_is_finished_without_naming_the_release_again() -> None:
-    world = upgrading(old="3.7.4-0", new="3.6.17-0")
+    world = upgrading(old="3.7.5-0", new="3.6.18-0")
     world.carry_out(planned(world), waves=2)
     world.names_version = False
     assert world.downgrade == Version(3, 6, 0)
     assert downgrade_refusal(world.state) == Refused(
-        "version.older", "example", "`nornir-etcd upgrade --to 3.6.17-0`", "downgrade"
+        "version.older", "example", "`nornir-etcd upgrade --to 3.6.18-0`", "downgrade"
     )
     assert run(world) == End("done")
-    assert {node.version for node in world.nodes.values()} == {"3.6.17"}
+    assert {node.version for node in world.nodes.values()} == {"3.6.18"}
 
 
 def test_the_release_that_runs_is_kept_once_the_inventory_has_it() -> None:
@@ -392,7 +392,7 @@ def test_a_hand_edited_manifest_of_a_member_that_runs_the_expected_image_is_left
     world = done(1, 2, 3)
     assert world[1].manifest is not None
     world[1].manifest = world[1].manifest.replace("--snapshot-count=10000", "--snapshot-count=5000")
-    assert planned(world).notes == ("every member runs 3.5.36-0 already",)
+    assert planned(world).notes == ("every member runs 3.5.37-0 already",)
 
 
 def test_a_member_without_a_manifest_is_refused() -> None:
@@ -431,14 +431,14 @@ def test_every_refusal_and_every_warning_is_reported_once() -> None:
     found = world.plan(command=UPGRADE)
     assert len(found.refusals) == 1
     assert found.refusals[0] == Refused("upgrade.patch_first", "master-1, master-2, master-3", "3.5.16", "3.6")
-    assert as_lines(found.refusals)[0].endswith("upgrade to 3.5.36 or later first")
+    assert as_lines(found.refusals)[0].endswith("upgrade to 3.5.37 or later first")
     assert "master-1, master-2, master-3" in as_lines(found.refusals)[0]
     assert sum("the newest patch" in note for note in found.notes) == 2
-    assert found.notes[0] == "upgrade path: 3.5.16 -> 3.5.36 -> 3.6.11"
+    assert found.notes[0] == "upgrade path: 3.5.16 -> 3.5.37 -> 3.6.11"
 
 
 def test_authentication_keeps_3_4_from_3_5() -> None:
-    world = upgrading(3, "3.4.35-0", "3.5.36-0")
+    world = upgrading(3, "3.4.35-0", "3.5.37-0")
     assert not planned(world).refusals
     world.auth = True
     assert refused(world)[0] == Refused("upgrade.authentication", "", "must be off")
@@ -447,7 +447,7 @@ def test_authentication_keeps_3_4_from_3_5() -> None:
 
 
 def test_a_minor_follows_when_the_one_before_has_settled() -> None:
-    world = upgrading(3, "3.5.36-0", "3.6.14-0")
+    world = upgrading(3, "3.5.37-0", "3.6.14-0")
     world.speaks = (3, 4)
     assert refused(world)[0] == Refused("upgrade.cluster_version", "", "3.4.0", "runs 3.5")
 
@@ -483,9 +483,9 @@ def test_each_stage_of_a_long_path_is_judged_as_an_upgrade_of_its_own() -> None:
     way = evaluate_upgrade(
         desired_by(UPGRADE, world.cluster, world.expected, world.names, NOW), cluster_state(world.cluster, seen)
     ).stages
-    assert way == (Version(3, 4, 35), Version(3, 5, 36), Version(3, 6, 14))
-    assert Refused("upgrade.too_far", "", "3.4.35 -> 3.5.36 -> 3.6.14") in refused(world)
-    assert tag_of(cluster_state(world.cluster, seen), way[1]) == "3.5.36-0"
+    assert way == (Version(3, 4, 35), Version(3, 5, 37), Version(3, 6, 14))
+    assert Refused("upgrade.too_far", "", "3.4.35 -> 3.5.37 -> 3.6.14") in refused(world)
+    assert tag_of(cluster_state(world.cluster, seen), way[1]) == "3.5.37-0"
 
 
 def test_a_stage_is_the_image_that_hosts_have() -> None:
@@ -508,7 +508,7 @@ def test_a_downgrade_within_a_minor_asks_etcd_for_nothing() -> None:
 
 @pytest.mark.costly
 def test_etcd_is_asked_once_before_members_go_down_to_another_minor() -> None:
-    world = upgrading(3, "3.6.14-0", "3.5.36-0")
+    world = upgrading(3, "3.6.14-0", "3.5.37-0")
     first, *waiting = steps(world)[:3]
     rest = steps(world)[3:]
     assert [first, *waiting] == [f"{number}/enable-downgrade" for number in (2, 1, 3)]
@@ -524,13 +524,13 @@ def test_etcd_is_asked_once_before_members_go_down_to_another_minor() -> None:
 
 
 def test_a_downgrade_of_a_selected_member_is_asked_of_the_leader() -> None:
-    world = upgrading(3, "3.6.14-0", "3.5.36-0")
+    world = upgrading(3, "3.6.14-0", "3.5.37-0")
     assert steps(world, "master-1")[0] == "2/enable-downgrade"
     assert steps(world, "master-1")[3:] == ["1/upgrade-member"]
 
 
 def test_a_downgrade_that_was_given_up_is_reported() -> None:
-    world = upgrading(3, "3.6.14-0", "3.5.36-0")
+    world = upgrading(3, "3.6.14-0", "3.5.37-0")
     world.carry_out(planned(world), waves=1)
     world.want(etcd_version="3.6.14-0")
     assert planned(world).notes == (
@@ -540,8 +540,8 @@ def test_a_downgrade_that_was_given_up_is_reported() -> None:
 
 
 def test_a_minor_that_was_begun_is_taken_back_without_asking_etcd() -> None:
-    world = done(1, old="3.5.36-0", new="3.6.14-0")
-    world.want(etcd_version="3.5.36-0")
+    world = done(1, old="3.5.37-0", new="3.6.14-0")
+    world.want(etcd_version="3.5.37-0")
     assert steps(world) == ["1/upgrade-member"]
 
 
@@ -568,7 +568,7 @@ def test_a_member_that_does_not_come_up_gets_its_former_manifest_again() -> None
     assert isinstance(found, Step)
     assert (found.id, found.reason) == (
         "master-1/roll-back-member",
-        Mentions("3.5.36", "back to 3.5.30", "/etc/kubernetes/etcd.yaml.former"),
+        Mentions("3.5.37", "back to 3.5.30", "/etc/kubernetes/etcd.yaml.former"),
     )
     assert "2 of 3 voters stay" in found.margin
     assert "+    image: " in found.diff
@@ -592,26 +592,26 @@ def test_within_a_minor_the_last_member_may_always_go_back() -> None:
 
 @pytest.mark.parametrize("done_before", [(), (3,), (2, 3)])
 def test_over_a_minor_a_member_goes_back_while_the_cluster_speaks_the_former_one(done_before: tuple[int, ...]) -> None:
-    world = failed(old="3.5.36-0", new="3.6.14-0", done_before=done_before)
+    world = failed(old="3.5.37-0", new="3.6.14-0", done_before=done_before)
     assert world.speaks == (3, 5)
     assert isinstance(back(world), Step)
     world.speaks = (3, 6)
     said = back(world)
-    assert said == Mentions("not rolled back", "3.6.14 to 3.5.36", "no member", "downgrade", "snapshot")
+    assert said == Mentions("not rolled back", "3.6.14 to 3.5.37", "no member", "downgrade", "snapshot")
 
 
 def test_one_member_that_speaks_the_next_minor_already_is_believed() -> None:
-    world = failed(old="3.5.36-0", new="3.6.14-0", done_before=(2, 3))
+    world = failed(old="3.5.37-0", new="3.6.14-0", done_before=(2, 3))
     world.seen = world.observe()
     world.seen.endpoints["master-3"] = world.seen.endpoints["master-3"]._replace(cluster_version="3.6.0")
-    assert str(back(world)) == Mentions("not rolled back", "3.6.14 to 3.5.36")
+    assert str(back(world)) == Mentions("not rolled back", "3.6.14 to 3.5.37")
 
 
 @pytest.mark.parametrize(("done_before", "allowed"), [((), True), ((3,), True), ((2, 3), False)])
 def test_if_the_clusters_version_is_unknown_a_member_of_the_former_minor_shows_it(
     done_before: tuple[int, ...], *, allowed: bool
 ) -> None:
-    world = failed(old="3.5.36-0", new="3.6.14-0", done_before=done_before)
+    world = failed(old="3.5.37-0", new="3.6.14-0", done_before=done_before)
     world.seen = world.observe()
     for name, one in world.seen.endpoints.items():
         world.seen.endpoints[name] = one._replace(cluster_version=NOT_READ)
@@ -619,7 +619,7 @@ def test_if_the_clusters_version_is_unknown_a_member_of_the_former_minor_shows_i
 
 
 def test_a_member_that_does_not_come_up_in_a_downgrade_is_upgraded_again() -> None:
-    world = upgrading(3, "3.6.14-0", "3.5.36-0")
+    world = upgrading(3, "3.6.14-0", "3.5.37-0")
     world.carry_out(planned(world), waves=1)
     world.write(world[1])
     world.crash(world[1])
@@ -629,17 +629,17 @@ def test_a_member_that_does_not_come_up_in_a_downgrade_is_upgraded_again() -> No
 def test_no_rollback_is_shown_once_all_members_run_the_next_minor() -> None:
     """The leader raises the cluster's version a few seconds after the last one has started."""
     hosts = ["master-1", "master-2", "master-3"]
-    half = done(1, 2, old="3.6.14-0", new="3.7.4-0")
+    half = done(1, 2, old="3.6.14-0", new="3.7.5-0")
     half.speaks = (3, 6)
     assert manual_rollback_advice(half.state, hosts) == Mentions("go back", "on master-1, master-2, one")
-    whole = done(1, 2, 3, old="3.6.14-0", new="3.7.4-0")
+    whole = done(1, 2, 3, old="3.6.14-0", new="3.7.5-0")
     whole.speaks = (3, 6)
     assert manual_rollback_advice(whole.state, hosts) == ""
 
 
 def test_the_only_member_does_not_go_back_over_a_minor() -> None:
-    assert "no member still runs 3.5" in str(back(failed(1, old="3.5.36-0", new="3.6.14-0")))
-    assert "restore the snapshot" in str(back(failed(1, old="3.4.35-0", new="3.5.36-0")))
+    assert "no member still runs 3.5" in str(back(failed(1, old="3.5.37-0", new="3.6.14-0")))
+    assert "restore the snapshot" in str(back(failed(1, old="3.4.35-0", new="3.5.37-0")))
 
 
 def test_a_host_that_cannot_be_asked_is_left() -> None:
@@ -674,7 +674,7 @@ def test_a_former_manifest_that_is_unfit_for_a_rollback_is_left(former: str) -> 
     elif former == "nonsense":
         node.former = "kind: [\n"
     elif former == "latest":
-        node.former = node.manifest.replace("etcd:3.5.36-0", "etcd:latest")
+        node.former = node.manifest.replace("etcd:3.5.37-0", "etcd:latest")
     elif former == "of an earlier upgrade":
         node.former_age += 3600
     else:
@@ -686,7 +686,7 @@ def test_a_member_that_may_serve_the_others_is_not_stopped_below_quorum() -> Non
     """It answers its peers and not the controller, and another member has died meanwhile."""
     world = failed()
     world[1].up = True
-    world[1].version = "3.5.36"
+    world[1].version = "3.5.37"
     world[3].up = False
     world.seen = world.observe()
     world.seen.endpoints["master-1"] = world.seen.endpoints["master-1"]._replace(
@@ -705,7 +705,7 @@ def test_a_member_that_is_put_back_is_changed_by_another_target() -> None:
     world.leads = "master-1"
     world.broken = {("master-1", world[1].member.settings.etcd_image)}
     assert run(world) == End("rolled back"), "the leader was the last"
-    assert (world[2].version, world[3].version, world[1].version) == ("3.5.36", "3.5.36", "3.5.30")
+    assert (world[2].version, world[3].version, world[1].version) == ("3.5.37", "3.5.37", "3.5.30")
     assert steps(world)[-1] == "1/upgrade-member"
     world.want(etcd_version="3.5.34-0")
     assert run(world) == End("done")
@@ -728,9 +728,9 @@ def test_a_cluster_that_only_the_controller_cannot_ask_is_not_called_unhealthy(c
 
 
 @pytest.mark.costly
-@pytest.mark.parametrize("old", ["3.6.17-0", "3.7.0-0", "3.7.1-0"])
+@pytest.mark.parametrize("old", ["3.6.18-0", "3.7.0-0", "3.7.1-0"])
 def test_the_releases_of_kubeadm_1_37_can_be_left_or_skipped(old: str) -> None:
-    assert {"1/upgrade-member", "2/upgrade-member", "3/upgrade-member"} <= set(steps(upgrading(3, old, "3.7.4-0")))
+    assert {"1/upgrade-member", "2/upgrade-member", "3/upgrade-member"} <= set(steps(upgrading(3, old, "3.7.5-0")))
 
 
 @pytest.mark.costly

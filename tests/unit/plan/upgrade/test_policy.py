@@ -122,15 +122,15 @@ def test_all_faults_and_warnings_are_one_line_with_a_remedy() -> None:
 @pytest.mark.parametrize(
     ("running", "expected", "kind", "origin"),
     [
-        ("3.5.36 3.4.23 3.4.23", "3.5.36", "minor", "3.4.23"),
-        ("3.5.36 3.4.23 3.4.22", "3.5.36", "minor", "3.4.22"),
-        ("3.5.36 3.5.16 3.5.16", "3.5.36", "patch", "3.5.16"),
-        ("3.5.16 3.5.36 3.5.36", "3.5.16", "downgrade-patch", "3.5.36"),
-        ("3.5.16 3.5.36 3.5.25", "3.5.25", "downgrade-patch", "3.5.36"),
-        ("3.6.17 3.6.17 3.5.36", "3.6.17", "minor", "3.5.36"),
-        ("3.6.17 3.5.36 3.5.32", "3.6.17", "minor", "3.5.32"),
-        ("3.5.36 3.4.23 3.4.23", "3.4.23", "rollback", "3.5.36"),
-        ("3.6.17 3.5.36 3.5.36", "3.5.36", "rollback", "3.6.17"),
+        ("3.5.37 3.4.23 3.4.23", "3.5.37", "minor", "3.4.23"),
+        ("3.5.37 3.4.23 3.4.22", "3.5.37", "minor", "3.4.22"),
+        ("3.5.37 3.5.16 3.5.16", "3.5.37", "patch", "3.5.16"),
+        ("3.5.16 3.5.37 3.5.37", "3.5.16", "downgrade-patch", "3.5.37"),
+        ("3.5.16 3.5.37 3.5.25", "3.5.25", "downgrade-patch", "3.5.37"),
+        ("3.6.18 3.6.18 3.5.37", "3.6.18", "minor", "3.5.37"),
+        ("3.6.18 3.5.37 3.5.32", "3.6.18", "minor", "3.5.32"),
+        ("3.5.37 3.4.23 3.4.23", "3.4.23", "rollback", "3.5.37"),
+        ("3.6.18 3.5.37 3.5.37", "3.5.37", "rollback", "3.6.18"),
     ],
 )
 def test_a_step_that_has_begun_is_resumed_or_rolled_back(running: str, expected: str, kind: str, origin: str) -> None:
@@ -142,43 +142,43 @@ def test_a_step_that_has_begun_is_resumed_or_rolled_back(running: str, expected:
 
 
 def test_members_that_nobody_has_moved_have_not_begun() -> None:
-    assert not judge("3.5.36", "3.6.17").started
-    assert not judge("3.6.17", "3.6.17").started
+    assert not judge("3.5.37", "3.6.18").started
+    assert not judge("3.6.18", "3.6.18").started
 
 
 def test_members_too_far_apart_for_one_cluster_are_refused() -> None:
-    verdict = judge("3.4.23 3.5.36 3.6.17", "3.6.17")
+    verdict = judge("3.4.23 3.5.37 3.6.18", "3.6.18")
     assert (verdict.kind, verdict.stages) == ("unclear", ())
     assert verdict.refusals[0] == Refused(
-        "upgrade.apart", "", "3.4.23 on node-1", "3.5.36 on node-2", "3.6.17 on node-3"
+        "upgrade.apart", "", "3.4.23 on node-1", "3.5.37 on node-2", "3.6.18 on node-3"
     )
 
 
 def test_a_mix_may_not_continue_to_the_minor_after_next() -> None:
-    verdict = judge("3.6.17 3.5.36 3.5.36", "3.7.4")
+    verdict = judge("3.6.18 3.5.37 3.5.37", "3.7.5")
     assert "is more than one minor version" in as_lines(verdict.refusals)[0]
-    assert verdict.path == "3.5.36 -> 3.6.17 -> 3.7.4"
+    assert verdict.path == "3.5.37 -> 3.6.18 -> 3.7.5"
 
 
 def test_the_member_below_the_floor_is_named_and_the_others_are_not() -> None:
-    refused = judge("3.5.36 3.5.31 3.5.31", "3.6.17").refusals
+    refused = judge("3.5.37 3.5.31 3.5.31", "3.6.18").refusals
     assert len(refused) == 1
-    assert refused[0] == Refused("upgrade.patch_first", "node-2, node-3", "3.5.31", "3.6", "3.5.32", "to 3.5.36")
+    assert refused[0] == Refused("upgrade.patch_first", "node-2, node-3", "3.5.31", "3.6", "3.5.32", "to 3.5.37")
 
 
 def test_a_floor_lists_every_reason_that_counts() -> None:
-    (refused,) = as_lines(judge("3.5.25", "3.6.17").refusals)
+    (refused,) = as_lines(judge("3.5.25", "3.6.18").refusals)
     assert "etcd#20967" in refused
     assert "etcd#19557" not in refused
 
 
 def test_a_mix_below_the_floor_may_be_taken_back() -> None:
-    assert not judge("3.6.17 3.5.16 3.5.16", "3.5.16").refusals
+    assert not judge("3.6.18 3.5.16 3.5.16", "3.5.16").refusals
 
 
 @pytest.mark.parametrize(
     ("expected", "use"),
-    [("3.5.0", "3.5.36"), ("3.6.0", "3.6.17"), ("3.6.3", "3.6.17"), ("3.7.0", "3.7.4"), ("3.7.3", "3.7.4")],
+    [("3.5.0", "3.5.37"), ("3.6.0", "3.6.18"), ("3.6.3", "3.6.18"), ("3.7.0", "3.7.5"), ("3.7.3", "3.7.5")],
 )
 def test_a_release_that_loses_data_or_may_not_start_is_refused_with_the_one_to_use(expected: str, use: str) -> None:
     version = parse_version(expected)
@@ -188,8 +188,8 @@ def test_a_release_that_loses_data_or_may_not_start_is_refused_with_the_one_to_u
 
 
 def test_taking_back_leads_to_no_release_that_loses_data_unless_members_run_it() -> None:
-    assert judge("3.6.17 3.5.36 3.5.36", "3.5.1").refusals
-    verdict = judge("3.6.17 3.5.1 3.5.1", "3.5.1")
+    assert judge("3.6.18 3.5.37 3.5.37", "3.5.1").refusals
+    verdict = judge("3.6.18 3.5.1 3.5.1", "3.5.1")
     assert not verdict.refusals
     assert any("etcd#13766" in text for text in verdict.warnings)
 
@@ -198,8 +198,8 @@ def test_taking_back_leads_to_no_release_that_loses_data_unless_members_run_it()
 
 
 def test_a_member_whose_version_is_not_known_stops_everything() -> None:
-    old = parse_version("3.5.36")
-    new = parse_version("3.6.17")
+    old = parse_version("3.5.37")
+    new = parse_version("3.6.18")
     for expected in (old, new):
         verdict = evaluate_change({"node-1": old, "node-2": old, "node-3": DARK}, expected, calm(expected))
         assert [text for text in as_lines(verdict.refusals) if text.startswith("node-3: its version is not known: ")]
@@ -207,14 +207,14 @@ def test_a_member_whose_version_is_not_known_stops_everything() -> None:
 
 @pytest.mark.parametrize("running", [{}, dict.fromkeys(NAMES, DARK)])
 def test_a_cluster_of_which_nothing_is_known_is_refused(running: Mapping[str, Unknown]) -> None:
-    verdict = evaluate_change(running, parse_version("3.5.36"), calm(parse_version("3.5.36")))
+    verdict = evaluate_change(running, parse_version("3.5.37"), calm(parse_version("3.5.37")))
     assert verdict.kind == "unclear"
     assert len(verdict.refusals) == max(1, len(running))
 
 
 @pytest.mark.parametrize("version", ["3.3.27", "3.8.0", "4.0.0"])
 def test_a_release_whose_rules_are_not_known_is_refused(version: str) -> None:
-    for running, expected in product((version, "3.4.23", "3.7.4"), repeat=2):
+    for running, expected in product((version, "3.4.23", "3.7.5"), repeat=2):
         if version in (running, expected):
             assert any(
                 f"etcd {version} is not supported" in text for text in as_lines(judge(running, expected).refusals)
@@ -226,22 +226,22 @@ def test_a_release_whose_rules_are_not_known_is_refused(version: str) -> None:
 
 @pytest.mark.parametrize(("auth", "refused"), [(False, False), (True, True), (DARK, True)])
 def test_no_step_between_3_4_and_3_5_with_authentication(auth: bool | Unknown, refused: bool) -> None:
-    for running in ("3.4.23", "3.5.36 3.4.23 3.4.23"):
+    for running in ("3.4.23", "3.5.37 3.4.23 3.4.23"):
         found = [
             text
-            for text in as_lines(judge(running, "3.5.36", auth=auth).refusals)
+            for text in as_lines(judge(running, "3.5.37", auth=auth).refusals)
             if text.startswith("authentication must be off")
         ]
         assert bool(found) == refused
-    assert not judge("3.5.36", "3.6.17", auth=auth).refusals
+    assert not judge("3.5.37", "3.6.18", auth=auth).refusals
     assert not judge("3.4.22", "3.4.23", auth=auth).refusals
 
 
 def test_a_step_to_3_5_is_taken_back_though_authentication_cannot_be_read() -> None:
-    verdict = judge("3.5.36 3.4.23 3.4.23", "3.4.23", auth=DARK)
+    verdict = judge("3.5.37 3.4.23 3.4.23", "3.4.23", auth=DARK)
     assert not verdict.refusals
     assert Mentions("not known", "authentication") in verdict.warnings
-    assert judge("3.5.36 3.4.23 3.4.23", "3.4.23", auth=True).refusals
+    assert judge("3.5.37 3.4.23 3.4.23", "3.4.23", auth=True).refusals
 
 
 @pytest.mark.parametrize(
@@ -260,28 +260,28 @@ def test_a_step_to_3_5_is_taken_back_though_authentication_cannot_be_read() -> N
 )
 def test_no_step_to_3_6_on_data_of_the_v2_api(clean: Any, flags: Any, *, refused: bool, warned: bool) -> None:
     verdict = judge(
-        "3.6.17 3.5.36 3.5.36", "3.6.17", v2_clean={"node-2": clean, "node-3": True}, present_flags={"node-2": flags}
+        "3.6.18 3.5.37 3.5.37", "3.6.18", v2_clean={"node-2": clean, "node-3": True}, present_flags={"node-2": flags}
     )
     assert [text.split(":")[0] for text in as_lines(verdict.refusals)] == ["node-2"] * refused
     assert [text.split(":")[0] for text in verdict.warnings if "v2 store" in text] == ["node-2"] * warned
 
 
 def test_v2_data_matter_for_an_upgrade_to_3_6_alone() -> None:
-    for running, expected in (("3.4.23", "3.5.36"), ("3.5.16", "3.5.36"), ("3.6.17", "3.7.4"), ("3.6.17", "3.5.36")):
+    for running, expected in (("3.4.23", "3.5.37"), ("3.5.16", "3.5.37"), ("3.6.18", "3.7.5"), ("3.6.18", "3.5.37")):
         assert not judge(running, expected, v2_clean={}, present_flags={}).refusals, (running, expected)
 
 
 @pytest.mark.parametrize(
     ("running", "expected", "told", "kind", "refused"),
     [
-        ("3.6.17", "3.7.4", "3.5.0", "minor", True),
-        ("3.6.17", "3.7.4", None, "minor", False),
-        ("3.6.17 3.6.17 3.5.36", "3.6.17", "3.5.0", "minor", True),
-        ("3.6.17 3.5.36 3.5.36", "3.5.36", "3.5.0", "downgrade-minor", False),
-        ("3.6.17", "3.5.36", "3.5.0", "downgrade-minor", False),
-        ("3.7.4", "3.6.17", "3.6.0", "downgrade-minor", False),
-        ("3.7.4 3.6.17 3.6.17", "3.6.17", "3.5.0", "downgrade-minor", True),
-        ("3.6.11", "3.6.17", "3.5.0", "patch", False),
+        ("3.6.18", "3.7.5", "3.5.0", "minor", True),
+        ("3.6.18", "3.7.5", None, "minor", False),
+        ("3.6.18 3.6.18 3.5.37", "3.6.18", "3.5.0", "minor", True),
+        ("3.6.18 3.5.37 3.5.37", "3.5.37", "3.5.0", "downgrade-minor", False),
+        ("3.6.18", "3.5.37", "3.5.0", "downgrade-minor", False),
+        ("3.7.5", "3.6.18", "3.6.0", "downgrade-minor", False),
+        ("3.7.5 3.6.18 3.6.18", "3.6.18", "3.5.0", "downgrade-minor", True),
+        ("3.6.11", "3.6.18", "3.5.0", "patch", False),
     ],
 )
 def test_a_downgrade_that_is_enabled_is_finished_or_cancelled_first(
@@ -296,32 +296,32 @@ def test_a_downgrade_that_is_enabled_is_finished_or_cancelled_first(
 
 
 def test_whether_a_downgrade_is_enabled_must_be_known_for_an_upgrade_and_is_warned_of_elsewhere() -> None:
-    assert judge("3.6.17", "3.7.4", downgrade=DARK).refusals
-    assert judge("3.6.17 3.5.36 3.5.36", "3.6.17", downgrade=DARK).refusals
-    for running, expected in (("3.6.11", "3.6.17"), ("3.6.17", "3.5.36"), ("3.6.17 3.5.36 3.5.36", "3.5.36")):
+    assert judge("3.6.18", "3.7.5", downgrade=DARK).refusals
+    assert judge("3.6.18 3.5.37 3.5.37", "3.6.18", downgrade=DARK).refusals
+    for running, expected in (("3.6.11", "3.6.18"), ("3.6.18", "3.5.37"), ("3.6.18 3.5.37 3.5.37", "3.5.37")):
         verdict = judge(running, expected, downgrade=DARK)
         assert not verdict.refusals
         assert Mentions("not known", "downgrade") in verdict.warnings
-    assert not judge("3.5.16", "3.5.36", downgrade=DARK).warnings
-    assert not judge("3.5.36", "3.6.17", downgrade=DARK).refusals  # 3.5 tells nothing of it
+    assert not judge("3.5.16", "3.5.37", downgrade=DARK).warnings
+    assert not judge("3.5.37", "3.6.18", downgrade=DARK).refusals  # 3.5 tells nothing of it
 
 
 def test_a_step_is_not_taken_back_on_storage_or_protocol_that_was_turned() -> None:
-    mix = "3.6.17 3.5.36 3.5.36"
-    assert judge(mix, "3.5.36", storage={"node-1": parse_version("3.6.0")}).refusals
-    assert judge(mix, "3.5.36", cluster_version=parse_version("3.6.0")).refusals
+    mix = "3.6.18 3.5.37 3.5.37"
+    assert judge(mix, "3.5.37", storage={"node-1": parse_version("3.6.0")}).refusals
+    assert judge(mix, "3.5.37", cluster_version=parse_version("3.6.0")).refusals
     turned_back = judge(
-        mix, "3.5.36", storage={"node-1": parse_version("3.5.0")}, cluster_version=parse_version("3.5.0")
+        mix, "3.5.37", storage={"node-1": parse_version("3.5.0")}, cluster_version=parse_version("3.5.0")
     )
     assert (as_lines(turned_back.refusals), turned_back.warnings) == ((), ())
-    assert any("storage version" in text for text in judge(mix, "3.5.36").warnings)
+    assert any("storage version" in text for text in judge(mix, "3.5.37").warnings)
 
 
 def test_the_next_step_waits_for_the_last_one() -> None:
-    assert judge("3.5.36", "3.6.17", cluster_version=parse_version("3.4.0")).refusals
-    assert not judge("3.6.17 3.5.36 3.5.36", "3.6.17", cluster_version=parse_version("3.5.0")).refusals
-    assert not judge("3.5.36", "3.6.17", cluster_version=parse_version("3.5.0")).warnings
-    assert any("cluster version" in text for text in judge("3.5.36", "3.6.17", cluster_version=DARK).warnings)
+    assert judge("3.5.37", "3.6.18", cluster_version=parse_version("3.4.0")).refusals
+    assert not judge("3.6.18 3.5.37 3.5.37", "3.6.18", cluster_version=parse_version("3.5.0")).refusals
+    assert not judge("3.5.37", "3.6.18", cluster_version=parse_version("3.5.0")).warnings
+    assert any("cluster version" in text for text in judge("3.5.37", "3.6.18", cluster_version=DARK).warnings)
 
 
 # What is advised.
@@ -330,14 +330,14 @@ def test_the_next_step_waits_for_the_last_one() -> None:
 def test_an_older_patch_than_the_newest_known_is_a_warning() -> None:
     settled: dict[str, Any] = {"cluster_version": parse_version("3.5.0")}
     leaving, expected = (judge("3.5.32", "3.6.11", **settled).warnings[index] for index in (1, 0))
-    assert leaving == Mentions("node-1, node-2, node-3", "3.5.32", "minor upgrade", "to 3.5.36")
+    assert leaving == Mentions("node-1, node-2, node-3", "3.5.32", "minor upgrade", "to 3.5.37")
     assert expected == Mentions("3.6.11", "denial of service")
     assert all("does not check online" in text for text in (leaving, expected))
-    assert judge("3.5.36", "3.6.17", **settled).warnings == ()
+    assert judge("3.5.37", "3.6.18", **settled).warnings == ()
 
 
 def test_a_newer_release_that_can_be_had_is_named() -> None:
-    (warned,) = judge("3.5.36", "3.5.37", known="3.4.99 3.5.36 3.5.37 3.5.39 3.6.99").warnings
+    (warned,) = judge("3.5.37", "3.5.38", known="3.4.99 3.5.37 3.5.38 3.5.39 3.6.99").warnings
     assert "choose 3.5.39 or later" in warned
 
 
@@ -349,7 +349,7 @@ def test_a_release_that_etcd_advises_against_is_a_warning(expected: str) -> None
 
 
 def test_an_upgrade_away_from_a_release_that_loses_data_advises_comparing_the_members() -> None:
-    verdict = judge("3.5.2", "3.5.36")
+    verdict = judge("3.5.2", "3.5.37")
     assert not verdict.refusals
     assert any("compare the members' data" in text for text in verdict.warnings)
 
@@ -359,13 +359,13 @@ def test_an_upgrade_away_from_a_release_that_loses_data_advises_comparing_the_me
 
 def test_flags_that_the_target_release_does_not_know_are_refused_once_for_all_members() -> None:
     flags = {"experimental-corrupt-check-time": "1h"}
-    assert not judge("3.5.36", "3.6.17", expected_flags=dict.fromkeys(NAMES, flags)).refusals
-    (refused,) = judge("3.6.17", "3.7.4", expected_flags=dict.fromkeys(NAMES, flags)).refusals
+    assert not judge("3.5.37", "3.6.18", expected_flags=dict.fromkeys(NAMES, flags)).refusals
+    (refused,) = judge("3.6.18", "3.7.5", expected_flags=dict.fromkeys(NAMES, flags)).refusals
     assert refused == Refused(
         "flag.rejected",
         "node-1, node-2, node-3",
         "--experimental-corrupt-check-time",
-        "3.7.4",
+        "3.7.5",
         "removed in 3.7.0",
         "write corrupt-check-time",
     )
@@ -373,7 +373,7 @@ def test_flags_that_the_target_release_does_not_know_are_refused_once_for_all_me
 
 def test_flags_of_which_nothing_is_known_are_a_warning() -> None:
     verdict = judge(
-        "3.5.16", "3.5.36", expected_flags={"node-1": {"max-txn-opps": "1"}, "node-2": {"pre-vote": "true"}}
+        "3.5.16", "3.5.37", expected_flags={"node-1": {"max-txn-opps": "1"}, "node-2": {"pre-vote": "true"}}
     )
     assert not verdict.refusals
     (warned,) = verdict.warnings
@@ -381,8 +381,8 @@ def test_flags_of_which_nothing_is_known_are_a_warning() -> None:
 
 
 def test_the_gate_shows_the_stages_of_what_it_refuses() -> None:
-    verdict = judge("3.4.23", "3.6.17", known="3.5.34")
-    assert verdict.path == "3.4.23 -> 3.5.34 -> 3.6.17"
+    verdict = judge("3.4.23", "3.6.18", known="3.5.34")
+    assert verdict.path == "3.4.23 -> 3.5.34 -> 3.6.18"
     assert any(verdict.path in text for text in as_lines(verdict.refusals))
 
 
@@ -392,13 +392,13 @@ def test_the_gate_shows_the_stages_of_what_it_refuses() -> None:
 @pytest.mark.parametrize(
     ("from_", "to", "still_on_old", "may"),
     [
-        ("3.5.36", "3.4.23", True, True),
-        ("3.5.36", "3.4.23", False, False),
-        ("3.6.17", "3.5.36", True, True),
-        ("3.6.17", "3.5.36", False, False),
-        ("3.6.17", "3.4.23", True, False),
-        ("3.5.36", "3.5.16", False, True),
-        ("3.5.16", "3.5.36", False, True),
+        ("3.5.37", "3.4.23", True, True),
+        ("3.5.37", "3.4.23", False, False),
+        ("3.6.18", "3.5.37", True, True),
+        ("3.6.18", "3.5.37", False, False),
+        ("3.6.18", "3.4.23", True, False),
+        ("3.5.37", "3.5.16", False, True),
+        ("3.5.16", "3.5.37", False, True),
     ],
 )
 def test_old_binaries_start_again_only_beside_a_member_of_the_old_minor(
@@ -412,10 +412,10 @@ def test_old_binaries_start_again_only_beside_a_member_of_the_old_minor(
 
 def test_the_rollback_that_etcd_offers_is_named_if_there_is_one() -> None:
     assert "etcd's own downgrade" in str(
-        rollback_refusal(parse_version("3.6.17"), parse_version("3.5.36"), still_on_old=False)
+        rollback_refusal(parse_version("3.6.18"), parse_version("3.5.37"), still_on_old=False)
     )
     assert "downgrade" not in str(
-        rollback_refusal(parse_version("3.5.36"), parse_version("3.4.23"), still_on_old=False)
+        rollback_refusal(parse_version("3.5.37"), parse_version("3.4.23"), still_on_old=False)
     )
 
 
