@@ -253,7 +253,7 @@ def test_after_a_failed_task_the_node_stays_cordoned_until_the_same_runbook_has_
 
 
 def test_a_host_that_is_done_is_uncordoned_before_the_next_drain(plane: Plane) -> None:
-    call(plane, command="false")
+    assert steps(call(plane, command="false"))[-1:] == ["shell failed"]
     continued = call(plane, hosts=["host-1", "host-2"], done="host-2")
     cordons = [step["id"] for step in continued["plan"] if step["id"].endswith("cordon")]
     assert cordons == ["host-2/uncordon", "host-1/cordon", "host-1/uncordon"]
@@ -261,7 +261,7 @@ def test_a_host_that_is_done_is_uncordoned_before_the_next_drain(plane: Plane) -
 
 
 def test_a_cordon_that_an_administrator_has_set_since_stays(plane: Plane) -> None:
-    call(plane, command="false")
+    assert steps(call(plane, command="false"))[-1:] == ["shell failed"]
     plane.kubectl("uncordon node-2")
     plane.kubectl("cordon node-2")
     assert step(call(plane, done="host-2"), "uncordon")["changed"] is False
@@ -291,7 +291,7 @@ def test_another_host_runs_kubectl_if_the_host_itself_cannot(plane: Plane) -> No
 
 
 def test_a_node_that_is_not_ready_is_not_uncordoned(plane: Plane) -> None:
-    call(plane, command="false")
+    assert steps(call(plane, command="false"))[-1:] == ["shell failed"]
     plane.lab.run("node-2", "systemctl stop kubelet")
     try:
         plane.kubectl("wait node/node-2 --for condition=Ready=Unknown --timeout 300s")
