@@ -179,7 +179,7 @@ def container_mounts(spec: dict[str, Any], container: dict[str, Any]) -> tuple[M
 
 def innermost_mount(mounts: Iterable[Mount], path: str) -> Mount | None:
     """Return the mount that has an absolute path in a container; None if the path is in the image."""
-    path = posixpath.normpath(path) if path else ""
+    path = posixpath.normpath(path)
     enclosing = [mount for mount in mounts if f"{path}/".startswith(f"{mount.path.rstrip('/')}/")]
     return max(enclosing, key=lambda mount: len(mount.path), default=None)
 
@@ -187,9 +187,11 @@ def innermost_mount(mounts: Iterable[Mount], path: str) -> Mount | None:
 def to_host_path(mounts: Iterable[Mount], path: str) -> str:
     """Translate a path in a container to the path on the host; empty if the file does not come from the host.
 
-    If mounts are nested, the innermost mount applies.
+    If mounts are nested, the innermost mount applies. An empty path, as in `--trusted-ca-file=`, names no file.
     """
-    path = posixpath.normpath(posixpath.join("/", path)) if path else ""
+    if not path:
+        return ""
+    path = posixpath.normpath(posixpath.join("/", path))
     nearest = innermost_mount(mounts, path)
     if nearest is None or not nearest.host_path:
         return ""

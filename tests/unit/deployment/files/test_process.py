@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 from nornir_etcd.deployment.files.arguments import parse_flags
 from nornir_etcd.deployment.files.pod import Mount, to_host_path
 from nornir_etcd.deployment.files.process import HOST_MOUNTS, process_flags, process_mounts
+from nornir_etcd.model.host_paths import with_host_paths
 
 
 def test_flags_have_one_dash_or_two_and_their_value_in_one_word_or_two() -> None:
@@ -60,6 +61,11 @@ def test_the_mounts_of_a_container_lead_to_the_hosts_folders() -> None:
     assert mounts == (Mount("/", ""), Mount("/tls", "/etc/my tls"), Mount("/data", "/srv/etcd"), Mount("/tmp", ""))  # noqa: S108
     assert to_host_path(mounts, "/data/member") == "/srv/etcd/member"
     assert process_mounts([], host) == HOST_MOUNTS
+
+
+def test_an_empty_flag_names_no_file_even_if_the_whole_host_is_mounted() -> None:
+    flags = {"trusted-ca-file": "", "cert-file": "/tls/etcd.pem"}
+    assert with_host_paths(flags, HOST_MOUNTS) == flags
 
 
 _LINES = st.lists(st.lists(st.sampled_from(["8:1", "/", "/a", r"/\777", "net:[1]", "."]), max_size=6).map(" ".join))
