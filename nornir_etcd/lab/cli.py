@@ -15,7 +15,6 @@ from nornir_etcd.lab.kubernetes import control_plane, programs
 from nornir_etcd.lab.lab import Lab
 from nornir_etcd.lab.machine import LabError
 from nornir_etcd.lab.records import lab_names
-from nornir_etcd.report.figures import plural
 
 
 class _LabCommands(TyperGroup):
@@ -125,10 +124,10 @@ def up(  # noqa: PLR0913, PLR0917 - one parameter for each option
     )
     started = time.monotonic()
     if keep and lab.is_up():
-        typer.echo(f"lab {name}: {plural(hosts, 'host is', 'hosts are')} up")
+        typer.echo(f"lab {name} is up")
     else:
         lab.up()
-        typer.echo(f"lab {name}: {plural(hosts, 'host')} up in {time.monotonic() - started:.1f} s")
+        typer.echo(f"lab {name} came up in {time.monotonic() - started:.1f} s")
         for suite, reason in debian.ready_build().missing.items():
             typer.echo(f"lab {name}: it lacks the etcd of Debian's {suite}: {reason}")
     if inventory is not None:

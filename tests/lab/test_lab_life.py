@@ -298,7 +298,7 @@ def test_the_commands_work_and_leave_no_pipe_open(other: Lab) -> None:
     # That this returns at all shows that the hosts hold neither stdout nor stderr.
     made = cli("up", "--name", other.name, "--hosts", "1", "--delay", "7-17")
     assert made.returncode == 0, made.stderr
-    assert made.stdout.startswith(f"lab {other.name}: 1 host up in ")
+    assert made.stdout.startswith(f"lab {other.name} came up in ")
     assert f"lab {other.name}: registry.ikubeops.local at {other.registry_address}" in cli("status").stdout
     told = cli("ssh", "--name", other.name, "node-1", "--", "cat", "/etc/hostname", "/var/lib/kubelet/lab-delay")
     assert told.stdout == "node-1\n7-17\n"
