@@ -75,7 +75,11 @@ def test_no_file_takes_the_place_of_a_backup_or_of_a_command_for_disasters(works
         assert find_runbook_file(workspace, commands()[name]) is None
 
 
-@pytest.mark.parametrize("folder", [RUNBOOKS, *(release / "workspace/runbooks" for release in RELEASES)], ids=str)
+@pytest.mark.parametrize(
+    "folder",
+    [RUNBOOKS, *(release / "workspace/runbooks" for release in RELEASES)],
+    ids=["current", *(release.name for release in RELEASES)],
+)
 @pytest.mark.parametrize(("mark", "newline"), [(b"", b"\n"), (b"\xef\xbb\xbf", b"\r\n")])
 def test_a_file_as_any_release_has_written_it_is_not_run(workspace, folder, mark, newline):
     for path in folder.glob("*.py"):

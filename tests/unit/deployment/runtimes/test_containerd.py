@@ -197,7 +197,9 @@ def test_waiting_ends_when_there_is_a_new_container_even_one_that_has_exited(she
 
 @pytest.mark.costly
 @pytest.mark.parametrize("shell", SHELLS)
-@pytest.mark.parametrize("crictl", [":", f"cat {RECORDED}/ps.json", "echo the runtime is down >&2; exit 1"])
+@pytest.mark.parametrize(
+    "crictl", [":", f"cat {RECORDED}/ps.json", "echo the runtime is down >&2; exit 1"], ids=["silent", "known", "down"]
+)
 def test_waiting_ends_in_time_if_only_known_containers_run(shell: str, crictl: str, tmp_path: Path) -> None:
     code, said, seconds = waits(tmp_path, shell, crictl, CONTAINERD.await_container([CRASHED, RUNNING], 1))
     assert code == 1
