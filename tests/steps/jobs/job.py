@@ -11,7 +11,7 @@ from tests.faults.images import forget_image
 from tests.lab import apiserver
 from tests.lab.in_place import adopted, vary_group
 from tests.lab.runs import WAIVED
-from tests.lab.workspace import ETCDCTL, PROGRAM, QUICK_KUBELET
+from tests.lab.workspace import PROGRAM, QUICK_KUBELET
 from tests.steps.stage import THREE
 
 if TYPE_CHECKING:
@@ -98,7 +98,7 @@ def follower(stage: Stage, name: str = "node-3") -> str:
     """Let that host's member be a follower, so that the steps are the same each time."""
     if stage.leader() == name:
         other = next(status for host, status in stage.statuses().items() if host != name)
-        stage.lab.run(name, f"{ETCDCTL} move-leader {other['header']['member_id']:x}")
+        assert stage.ask(name, "move-leader", f"{other['header']['member_id']:x}") is not None
     return name
 
 
