@@ -6,7 +6,7 @@ from nornir_etcd.unknown import Unknown
 from tests.unit.builders import NOW, World, deployed
 
 OLD = "3.5.30-0"
-NEW = "3.5.36-0"
+NEW = "3.5.37-0"
 
 
 def upgrading(size: int = 3, old: str = OLD, new: str = NEW) -> World:
