@@ -16,6 +16,7 @@ from nornir_etcd.apply.undelete.search.present import read_existing, read_items
 from nornir_etcd.apply.undelete.stages import create_objects
 from nornir_etcd.apply.undelete.undeletion import Undeletion
 from nornir_etcd.model.objects import ObjectId, StoredObject
+from nornir_etcd.plan.undelete.accident import SAME_COMMAND
 from tests.kubernetes.plane import Plane, eventually
 from tests.kubernetes.shop import PASSWORD, POD, VOLUMES, Shop
 from tests.kubernetes.undelete import password, rows, secret, states, undelete
@@ -421,8 +422,12 @@ def test_orphans_held_objects_and_changes_by_admission_are_named(admin: Admin, s
     for name in (*held, "secrets/db"):
         admin.follow(rows(run)[name])
     assert shop.get("Secret", "db")["metadata"]["ownerReferences"]
-    admin.sh("kubectl delete pod/user pvc/data --ignore-not-found")
-    assert states(admin.undelete(), *held) == ["created"] * 2
+    # A person needs that long to read the remedy, so the deletion of the Pod counts as a later command.
+    admin.sh(f"sleep {SAME_COMMAND.seconds}; kubectl delete pod/user pvc/data --ignore-not-found")
+    for name in held:
+        (words,) = re.findall("`nornir-etcd undelete ([^`]+)`", rows(run)[name]["remedy"])
+        assert states(admin.run(*words.split()), name) == ["created"]
+    assert "pods/user" not in admin.get("pods,configmaps")
     shop.await_bound("data")
 
 

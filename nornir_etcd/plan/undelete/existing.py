@@ -4,11 +4,11 @@ from collections.abc import Mapping, Sequence
 
 from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, Body, ObjectId, StoredObject, metadata, owner_references
 from nornir_etcd.plan.undelete.bodies import PENDING_OWNERS
+from nornir_etcd.plan.undelete.commands import undelete_command
 from nornir_etcd.plan.undelete.differences import differences
 from nornir_etcd.plan.undelete.item import (
     CLAIMS,
     FOLDER,
-    RUN_AGAIN,
     TO_FOLDER,
     VOLUMES,
     LiveObjects,
@@ -130,7 +130,9 @@ def explain_terminating(name: ObjectId, present: LiveObjects) -> tuple[str, str]
     volume = name if name.resource == VOLUMES else volume_of(name, body)
     if volume and volume in present.objects and not is_retained(present.objects[volume]):
         remedy = f"first keep its data with {retain_command(volume)}; {remedy}"
-    return ": ".join(filter(None, ("it is still being deleted", blocker))), f"{remedy}, then {RUN_AGAIN}"
+    # The remedy may delete other objects. The same command would then undo those deletions instead, as the last ones.
+    remedy = f"{remedy}, then run {undelete_command([name])}"
+    return ": ".join(filter(None, ("it is still being deleted", blocker))), remedy
 
 
 def _deletion_blocker(name: ObjectId, body: Body, users: Sequence[str]) -> tuple[str, str]:
