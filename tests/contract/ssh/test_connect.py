@@ -88,6 +88,8 @@ def test_a_login_that_has_begun_is_the_only_one_of_a_run(sshd: Server, config: C
     with isolated_nornir(Nornir(Inventory(Hosts({host.name: host})), config, runner=SerialRunner()), [host]) as limited:
         session = connect(limited.inventory.hosts[host.name], config)
         assert session.is_alive()
+    assert connect(host, config) is session
+    host.close_connections()
     assert not session.is_alive()
     assert (sshd.handshakes, host.connections) == (1, {})
 
