@@ -100,8 +100,10 @@ class Guest(Node):
         run_program("cp", "--sparse=always", str(image.disk), str(self._drive))
         labelled = f"/etc /root /usr/local/bin {provision.LIBRARY} /var/lib/kubelet /var/log"
         # A guest needs only one of systemd's generators, and the others make each reload slow.
+        # Python does not sync the bytecode that it writes, and cannot import what a power cut leaves of it.
         self.edit_disk(f"""
             cp -rT {added} .
+            chroot . python3 -m compileall -q {provision.LIBRARY}
             mkdir -p {KUBELET_FOLDERS}
             find usr/lib/systemd/system-generators -type f ! -name systemd-fstab-generator -delete
             systemctl --quiet --root=. enable address gateway kubelet
