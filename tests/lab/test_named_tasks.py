@@ -14,6 +14,7 @@ import nornir_etcd
 from nornir_etcd import tasks
 from nornir_etcd.workspace import create_workspace
 from tests.faults.faults import NODES
+from tests.faults.images import forget_images
 from tests.lab import in_place, maintenance
 from tests.lab.databases import fragment
 from tests.lab.examples import EXAMPLES
@@ -67,6 +68,7 @@ def workspace(fresh_lab, tmp_path):
 
 @NEEDS_UPGRADE
 def test_each_name_runs_its_steps_and_own_tasks_run_between_any_two(workspace):
+    forget_images(workspace.lab)  # Wiped hosts keep the images of earlier tests.
     workspace.inventory(data=SETTINGS | {"etcd_version": FORMER})
     for name in ("deploy", "certs", "upgrade"):
         save(workspace, name, with_marks(name))
