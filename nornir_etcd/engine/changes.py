@@ -75,6 +75,7 @@ class ChangeRunner:
         command: the description of the command.
         planner: the command's planner.
         locks: the locks that the run has taken.
+        recording: the record of its changes under these locks.
         confirmed: the kind and subject of each confirmation that the operator has given, so that none is asked twice.
         is_stepwise: whether the caller may wait before any wave, and not only around the members' turns.
     """
@@ -82,6 +83,7 @@ class ChangeRunner:
     command: Command
     planner: Planner
     locks: ClusterLocks = field(default_factory=lambda: ClusterLocks({}))
+    recording: Recording | None = None
     confirmed: set[tuple[str, str]] = field(default_factory=set)
     is_stepwise: bool = False
 
@@ -217,7 +219,7 @@ class ChangeRunner:
 
     def _record_rounds(self, before: Situation) -> Generator[Stop, None, ClusterProgress]:
         """Apply the rounds, and record on the hosts how they have ended."""
-        recording = Recording(before, self.locks)
+        recording = self.recording = Recording(before, self.locks)
         applied = Applied()
         outcome: Ending = "failed"
         try:

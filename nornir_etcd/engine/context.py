@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from nornir_etcd.checks.selection import Selection
 from nornir_etcd.engine.backup_ages import StorePool
+from nornir_etcd.engine.job_record import JobRecord
 from nornir_etcd.engine.options import RunOptions
 from nornir_etcd.engine.shared_reading import SharedReading
 from nornir_etcd.exceptions import RemoteError
@@ -46,6 +47,7 @@ class RunContext(NamedTuple):
         reviewed: the changes that a reviewed plan allows, by cluster; empty without such a plan.
         id: a random value that identifies the run in the hosts' history.
         shared: the reading that the parts of a job share on one cluster; None for a single command.
+        job: the record that the parts of a job share on one cluster; None for a single command.
     """
 
     name: str
@@ -63,6 +65,7 @@ class RunContext(NamedTuple):
     reviewed: Mapping[str, frozenset[Change]] = {}
     id: str = ""
     shared: SharedReading | None = None
+    job: JobRecord | None = None
 
     def announcer(self, cluster: Cluster) -> Announcer:
         """Return the function that sends the progress events of a cluster."""

@@ -1,17 +1,20 @@
 """Leaves the record of a run on the hosts. It travels with the signals of the host locks, and needs no answer."""
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from itertools import filterfalse
+
+from nornir.core import Nornir
 
 from nornir_etcd.apply.locks.cluster import ClusterLocks
 from nornir_etcd.apply.locks.holder import this_user_and_machine
+from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.git import commit_of
+from nornir_etcd.engine.job_record import JobRecord
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.model.history import Ending, Record
-from nornir_etcd.report.changes import only_prepares
-from nornir_etcd.report.model import StepReport, StepStatus
+from nornir_etcd.report.changes import hosts_by_action, only_prepares
+from nornir_etcd.report.model import ClusterReport, StepReport, StepStatus
 from nornir_etcd.workspace import workspace_folder
 
 _MAX_COMMAND_CHARACTERS = 200
@@ -44,7 +47,7 @@ class Recording:
             return
         self.announced |= {(step.label, step.host) for step in new}
         self.begun = self.begun or self._first_record()
-        self._send(self.begun, new, "begun")
+        self.locks.record(self.begun.later(hosts_by_action(new), "begun").line())
 
     def _first_record(self) -> Record:
         run = self.situation.run
@@ -67,20 +70,28 @@ class Recording:
         )
 
     def end(self, steps: Iterable[StepReport], outcome: Ending) -> None:
-        """Record what these steps have changed and how the work has ended, if it has begun."""
-        if self.begun:
-            # A step that has failed may have done a part of its work.
-            changed = (step for step in steps if step.changed or (step.status is StepStatus.FAILED and step.started_at))
-            self._send(self.begun, changed, outcome)
+        """Record what these steps have changed and how the work has ended, if it has begun. A job does that itself."""
+        if self.begun is None:
+            return
+        # A step that has failed may have done a part of its work.
+        changed = [step for step in steps if step.changed or (step.status is StepStatus.FAILED and step.started_at)]
+        if job := self.situation.run.job:
+            job.begun = self.begun
+            job.hosts.update(self.locks.hosts)
+            job.changed += changed
+            job.is_stopped |= outcome == "stopped"
+        else:
+            self.locks.record(self.begun.later(hosts_by_action(changed), outcome).line())
 
-    def _send(self, first: Record, steps: Iterable[StepReport], outcome: Ending) -> None:
-        fields = {"at": datetime.now(tz=UTC), "changes": _hosts_by_action(steps), "outcome": outcome}
-        self.locks.record(first.model_copy(update=fields).line())
 
-
-def _hosts_by_action(steps: Iterable[StepReport]) -> dict[str, tuple[str, ...]]:
-    """Return the hosts of the steps by their labels. A step's reason is left out: it may be a user's shell command."""
-    hosts: dict[str, set[str]] = {}
-    for step in filterfalse(only_prepares, steps):
-        hosts.setdefault(step.label, set()).update(filter(None, [step.host]))
-    return {label: tuple(sorted(names)) for label, names in hosts.items()}
+def run_as_job(nr: Nornir, run: RunContext, work: Callable[[RunContext], ClusterReport]) -> ClusterReport:
+    """Call `work`, which may take the locks several times, and record its end unless it is part of another job."""
+    if run.job:
+        return work(run)
+    job = JobRecord(run.interrupted)
+    report = None
+    try:
+        report = work(run._replace(job=job, interrupted=job.interrupted))
+    finally:
+        job.end(nr, report)
+    return report

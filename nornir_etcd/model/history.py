@@ -1,14 +1,12 @@
 """The record that a run leaves on a cluster's hosts: its format, and how the hosts' records merge into one list.
 
 A run writes one line of JSON before its first change, one whenever it is about to make changes that it has not
-announced yet, and one after its last. A runbook may do so several times. The record is only for people: no step
-depends on it.
+announced yet, and one at its end. The record is only for people: no step depends on it.
 """
 
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from datetime import datetime, timedelta
-from itertools import takewhile
+from datetime import UTC, datetime, timedelta
 from typing import Annotated, Literal, NamedTuple
 
 from pydantic import AfterValidator, AwareDatetime, BaseModel, ConfigDict, ValidationError
@@ -44,7 +42,7 @@ class Record(BaseModel):
         dirty: whether the workspace differs from that commit; None if it is not in Git.
         reviewed: whether the run is held to a reviewed plan.
         changes: the hosts by action: those planned in a line with "begun", and otherwise those that were changed.
-        outcome: "begun", or how the changes have ended.
+        outcome: "begun", or how the run has ended.
     """
 
     model_config = ConfigDict(extra="ignore", frozen=True)
@@ -61,6 +59,10 @@ class Record(BaseModel):
     reviewed: bool = False
     changes: dict[_Text, tuple[_Text, ...]] = {}
     outcome: Ending
+
+    def later(self, changes: dict[str, tuple[str, ...]], outcome: Ending) -> Record:
+        """Return a further record of the same run, with the present time."""
+        return self.model_copy(update={"at": datetime.now(tz=UTC), "changes": changes, "outcome": outcome})
 
     def line(self) -> bytes:
         """Return the record as one line. If that is too long, its last changes are replaced by `more`."""
@@ -108,13 +110,10 @@ def merge_records(records: Iterable[Record]) -> list[PastRun]:
 def _past_run(records: Sequence[Record]) -> PastRun:
     last = records[-1]
     changes: dict[str, tuple[str, ...]] = {}
-    ended = [record for record in records if record.outcome != "begun"]
-    unended = takewhile(lambda record: record.outcome == "begun", reversed(records))
-    for record in (*ended, *reversed(list(unended))):
+    for record in records if last.outcome == "begun" else [last]:
         for action, hosts in record.changes.items():
             changes[action] = tuple(sorted({*changes.get(action, ()), *hosts}))
-    has_failed = last.outcome != "begun" and any(record.outcome == "failed" for record in records)
-    return PastRun(records[0], last.at, changes, "failed" if has_failed else last.outcome)
+    return PastRun(records[0], last.at, changes, last.outcome)
 
 
 def run_before(runs: Iterable[PastRun], onset: datetime) -> PastRun | None:

@@ -6,6 +6,7 @@ is cached, and on the copy of the workspace.
 
 from collections import Counter
 from collections.abc import Collection, Iterable
+from itertools import filterfalse
 from typing import NamedTuple
 
 from nornir_etcd.plan.actions import Action
@@ -95,3 +96,11 @@ def _difference(former: Change, change: Change) -> str:
 
 def _changed_lines(diff: str) -> list[str]:
     return [" ".join(line.split()) for line in diff.splitlines() if not line.startswith((" ", "@@"))]
+
+
+def hosts_by_action(steps: Iterable[StepReport]) -> dict[str, tuple[str, ...]]:
+    """Return the hosts of the steps by their labels. A step's reason is left out: it may be a user's shell command."""
+    hosts: dict[str, set[str]] = {}
+    for step in filterfalse(only_prepares, steps):
+        hosts.setdefault(step.label, set()).update(filter(None, [step.host]))
+    return {label: tuple(sorted(names)) for label, names in hosts.items()}

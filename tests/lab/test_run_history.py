@@ -24,6 +24,39 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.lab
 
 RENEW = ("certs", "renew", "--force")
+IN_PARTS = """
+import time
+from pathlib import Path
+
+from nornir_etcd import deploy, runbook
+from nornir_etcd.cli import script
+from nornir_etcd.tasks import put_file
+
+
+def wait(end):
+    Path("waits").write_text(end)
+    time.sleep(60)
+
+
+@runbook
+def in_parts(run, end: str = ""):
+    run.on_all_hosts(task=put_file, path="/etc/motd", text=end)
+    if end == "error":
+        raise ValueError(end)
+    if end == "in a plan":
+        plan = run.plan(deploy, overrides={"etcd_snapshot_count": "20000"})
+        for member in plan.one_at_a_time():
+            member.run(task=put_file, name="own task", path="/etc/issue", text=end)
+            wait(end)
+    if end == "between parts":
+        wait(end)
+    for member in run.one_at_a_time():
+        break
+
+
+if __name__ == "__main__":
+    script(in_parts)
+"""
 
 
 @pytest.fixture
@@ -73,6 +106,27 @@ def test_each_change_is_listed_once_with_its_commit_and_its_end(workspace: Works
     table = history(workspace.nornir())
     assert [row["outcome"] for row in table] == ["done", "done", "begun"]
     assert "begun" in table._repr_html_()
+
+
+def test_a_runbook_is_listed_with_its_own_end_and_not_with_that_of_a_part(workspace: Workspace) -> None:
+    (workspace.directory / "in_parts.py").write_text(IN_PARTS)
+    words = ("run", "in_parts.py", "--end")
+    succeed(workspace, *words, "complete")
+    assert workspace.finish(workspace.start(*words, "error")).code
+    for end in ("between parts", "in a plan"):
+        killed = workspace.start(*words, end)
+        await_text(workspace.directory / "waits", end)
+        killed.kill()
+        killed.wait()
+    for host in ("node-2", "node-3"):
+        workspace.lab.run(host, f"mv {MANIFEST} /root/")
+        workspace.await_stop(host)
+    assert workspace.finish(workspace.start(*words, "refused")).code
+
+    _, *listed = runs(workspace)
+    assert [row["outcome"] for row in listed] == ["done", "failed", "begun", "begun", "failed"]
+    assert listed.pop(3)["changes"] == Mentions("put_file", "own task", "replace-manifest")
+    assert {row["changes"] for row in listed} == {"put_file on node-1, node-2, node-3"}
 
 
 def test_the_record_is_bounded_and_a_damaged_or_unwritable_one_stops_no_run(workspace: Workspace) -> None:

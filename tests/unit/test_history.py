@@ -49,17 +49,10 @@ def test_a_record_is_one_short_line_that_cannot_control_a_terminal(changes):
 
 @given(st.data())
 def test_the_hosts_records_merge_into_one_run_in_any_order(data):
-    lines = [record(0, "begun", a=("1", "2")), record(1, "done", a=("1",)), record(2, "begun"), record(3, "done", b=())]
+    lines = [record(0, "begun", a=("1", "2")), record(2, "begun", b=()), record(3, "done", a=("1",), b=())]
     (run,) = merge_records(data.draw(st.permutations(lines * 2)))
     assert (run.first, run.last_at, run.outcome) == (lines[0], lines[-1].at, "done")
     assert run.changes == {"a": ("1",), "b": ()}
-
-
-def test_a_run_that_was_killed_in_a_later_part_is_begun_and_a_failed_part_is_not_hidden():
-    (killed,) = merge_records([record(0, "begun"), record(1, "done", a=()), record(2, "begun", b=())])
-    assert (killed.outcome, list(killed.changes)) == ("begun", ["a", "b"])
-    (failed,) = merge_records([record(0, "begun"), record(1, "failed"), record(2, "begun"), record(3, "done")])
-    assert failed.outcome == "failed"
 
 
 def test_a_killed_run_shows_the_changes_of_all_its_rounds_and_each_is_sent_once():

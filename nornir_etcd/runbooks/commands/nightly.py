@@ -24,6 +24,7 @@ from nornir_etcd.engine.comparison import compare_snapshots
 from nornir_etcd.engine.context import RunContext, never_interrupted
 from nornir_etcd.engine.nights import read_night, save_night
 from nornir_etcd.engine.one_cluster import nornir_of, run_command
+from nornir_etcd.engine.recording import run_as_job
 from nornir_etcd.engine.shared_reading import SharedReading
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.model.backup_manifest import NEWEST
@@ -143,9 +144,9 @@ def run_nightly_job(
     The cluster is verified before it is changed, even if the part `verify` is skipped.
     """
     with nornir_of(Command(hosts=_VERIFIED_HOSTS), nr, inventory, cluster, run) as limited:
-        return _run_parts(
-            _NightlyRun(parts, nr, inventory, cluster, run._replace(shared=SharedReading(limited))), command
-        )
+        night = partial(_NightlyRun, parts, nr, inventory, cluster)
+        shared = run._replace(shared=SharedReading(limited))
+        return run_as_job(limited, shared, lambda job: _run_parts(night(job), command))
 
 
 def _run_parts(night: _NightlyRun, command: Command) -> ClusterReport:

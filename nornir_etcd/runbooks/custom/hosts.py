@@ -14,7 +14,6 @@ from nornir_etcd.engine.reading import read_cluster
 from nornir_etcd.engine.recording import Recording
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.exceptions import LocksRefused
-from nornir_etcd.model.history import Ending
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.unfinished import ALL_WORK, ROLLOUTS
 from nornir_etcd.plan import guards
@@ -206,14 +205,12 @@ def _hold_locks(session: RunbookSession, situation: Situation, locks: Locks) -> 
 
 @contextmanager
 def _recorded(session: RunbookSession, recording: Recording) -> Iterator[None]:
-    """Record the steps of the block on the hosts. An exception in the user's loop arrives here like a `break`."""
+    """Record the steps of the block on the hosts. The runbook's report shows whether it has failed."""
     earlier = len(session.steps)
-    outcome: Ending = "stopped"
     recording.begin()
     session.recording = recording
     try:
         yield
-        outcome = "stopped" if session.is_stopped else "done"
     finally:
         session.recording = None
-        recording.end(session.steps[earlier:], "failed" if session.has_failed else outcome)
+        recording.end(session.steps[earlier:], "stopped" if session.is_stopped else "done")

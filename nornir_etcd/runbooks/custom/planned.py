@@ -223,6 +223,7 @@ class PlannedCommand:
             session.applied = applied
             session.is_in_plan = True
             session.locks = None if session.run.dry_run else self._change.locks
+            session.recording = self._change.recording
             session.is_stopped |= applied.stopped and not session.has_failed
 
     def _read_and_check(self, readings: Generator[Stop, None, Any]) -> Generator[Stop]:
@@ -239,6 +240,7 @@ class PlannedCommand:
             self._has_steps_left = False
             session.is_in_plan = False
             session.locks = None
+            session.recording = None
         session.applied = Applied()  # The command's own report has the steps so far.
         session.is_stopped |= progress.applied.stopped and not progress.applied.failed and not session.has_failed
         # A refusal or an exception in the runbook stops the plan too. The final report says if a stop was requested.

@@ -21,6 +21,7 @@ from nornir_etcd.engine.isolation import users_code
 from nornir_etcd.engine.one_cluster import nornir_of
 from nornir_etcd.engine.options import FleetOptions, RunOptions
 from nornir_etcd.engine.outcome import with_harm
+from nornir_etcd.engine.recording import run_as_job
 from nornir_etcd.exceptions import NornirEtcdError, one_line
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.plan.incidents import find_incidents
@@ -100,16 +101,23 @@ def run_steps(
         called = CalledCommand(runbook.options_of, call.options_of, call.adjust)
     with ExitStack() as resources:
         limited = resources.enter_context(nornir_of(command, nr, inventory, cluster, run))
-        session = RunbookSession(limited, inventory, cluster, run, call.shared, call.reads_only, resources, called)
-        steps = runbook.steps
-        errors = [_error_of(partial(steps, Run(session), **call.user_arguments), steps, session)]
-        errors += [_error_of(end, steps, session) for end in (session.close_loops, *session.unfinished_plans)]
-        for error in filter(None, errors):
-            session.add_part(session.part(Outcome.FAILED, error=error))
-        session.end_steps()
-        report = _final_report(session)
+
+        def work(job: RunContext) -> ClusterReport:
+            session = RunbookSession(limited, inventory, cluster, job, call.shared, call.reads_only, resources, called)
+            return _run_function(runbook.steps, call.user_arguments, session)
+
+        report = run_as_job(limited, run, work)
     notes = [f"{path} ran in place of the built-in runbook" for path in files]
     return report.model_copy(update={"runbook_files": files, "notes": [*notes, *report.notes]})
+
+
+def _run_function(steps: Any, arguments: Mapping[str, Any], session: RunbookSession) -> ClusterReport:
+    errors = [_error_of(partial(steps, Run(session), **arguments), steps, session)]
+    errors += [_error_of(end, steps, session) for end in (session.close_loops, *session.unfinished_plans)]
+    for error in filter(None, errors):
+        session.add_part(session.part(Outcome.FAILED, error=error))
+    session.end_steps()
+    return _final_report(session)
 
 
 def _error_of(work: Callable[[], object], steps: Any, session: RunbookSession) -> str:
