@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.lab.membership import NARROW, apply, lossless, steps, urls, writer
+from tests.lab.trials import without_trials
 from tests.lab.workspace import MANIFEST, ONE_LEADER, Workspace
 from tests.mentions import Mentions
 
@@ -144,7 +145,8 @@ def test_a_member_that_does_not_come_up_gets_its_manifest_back_and_the_others_ar
     bad = {"etcd_extra_args": {"log-outputs": "/proc/nowhere/etcd.log"}, "etcd_health_timeout": 20}
     workspace.inventory(data=ONE_LEADER | bad)
     for _ in range(2):
-        run = workspace.deploy(code=3)
+        with without_trials(workspace.lab):
+            run = workspace.deploy(code=3)
         actions = [(step["action"], step["status"]) for step in run.cluster["plan"] if step["status"] != "skipped"]
         assert actions[-2:] == [("replace-manifest", "failed"), ("roll-back-member", "done")], run.out
         assert {node: workspace.lab.run(node, f"cat {MANIFEST}").stdout for node in NODES} == before
