@@ -37,6 +37,8 @@ WRITES = 3
 MOST_REMEDIES = 8
 CONFIRMATIONS = {"--yes": (), "--accept-no-margin": (), "--accept-downtime": (), "--confirm": ("example",)}
 """The options that are added if a refusal names them, with their values."""
+WITHOUT_REPORT = "nornir-etcd backup check"
+"""This is advised after a `nightly` that had no quorum, and so has tested no backup."""
 UNFINISHED_CODES = ("cluster.unfinished", "ca.rotation")
 WAY_BACK = r"nornir-etcd (restore .*--abort|upgrade .*--to )"
 VERSION_NOTE = r"set etcd_version to \S+ in the inventory"
@@ -144,6 +146,10 @@ class Walk:
             if host:
                 self._record(f"{host}$ {command}")
                 self.stage.lab.run(host, command, timeout=60)
+            elif command.startswith(WITHOUT_REPORT):
+                checked = self.stage.workspace.finish(self.stage.workspace.start(*shlex.split(command)[1:]))
+                self._record(f"$ {command}\n{checked.out}{checked.err}exit code {checked.code}")
+                assert checked.code == 0, f"`{command}` fails: {first_line(checked)}"
             elif command:
                 name, *words = shlex.split(command)
                 assert name == "nornir-etcd", f"a remedy has a command without a host: {remedy}"
