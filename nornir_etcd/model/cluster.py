@@ -5,7 +5,7 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import starmap
 
-from nornir_etcd.deployment.modes import DeployMode, deploy_mode_of
+from nornir_etcd.deployment.modes import DEPLOY_MODES, DeployMode, deploy_mode_of
 from nornir_etcd.etcd.transport import MODES_WITH_CERT_FILES, Port, Tls, scheme_of
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT, url_host
 from nornir_etcd.exceptions import InventoryError
@@ -78,6 +78,7 @@ class Member:
     peer_port: int | None = PEER_PORT  # None: unknown, because only endpoints are known
     sources: tuple[str, ...] = ()  # other addresses that its host uses to connect to its peers, as reported by the host
     set_variables: frozenset[str] = frozenset()  # the variables that the inventory sets, or --set
+    inventory_mode: str = ""  # etcd_deploy_mode, if a run has put the mode that it found on the host into `settings`
 
     @property
     def etcd_name(self) -> str:
@@ -101,6 +102,11 @@ class Member:
     def deploy_mode(self) -> DeployMode:
         """The deploy mode that the inventory expects for the member, such as a static Pod or a service."""
         return deploy_mode_of(self.settings)
+
+    @property
+    def target_mode(self) -> DeployMode:
+        """The deploy mode to which `deploy` moves the member, even if this run keeps another."""
+        return DEPLOY_MODES[self.inventory_mode or self.settings.etcd_deploy_mode](self.settings)
 
     @property
     def client_url(self) -> str:

@@ -131,7 +131,7 @@ def _move(state: ClusterState) -> Unfinished | None:
     moved = [member for member in state.members if member not in pending and member.host.has(member.paths.other.former)]
     if not begun and not (pending and moved):
         return None
-    mode = pending[0].deploy_mode
+    mode = state.cluster.member(pending[0].name).target_mode
     problem = f"the move to {mode.title} is unfinished on {_listed(pending)}"
     back = f"to go back, set etcd_deploy_mode to {mode.other_mode} first"
     return Unfinished("move", problem, finish_with("deploy"), back, _names(pending), _names(begun))

@@ -74,7 +74,7 @@ def _evaluate_container(check: Check, member: MemberState, container: Container 
         remedy = f"{DEPLOY} to move it to that form of deployment, or correct etcd_deploy_mode"
         problem = f"etcd is started by {member.starting_file}, not by {member.paths.definition}"
         if member.has_definition:
-            problem = f"the move to {member.deploy_mode.title} is unfinished"
+            problem = f"the move to {check.state.cluster.member(member.name).target_mode.title} is unfinished"
         return check.warning(problem, remedy)
     runs = container is not None and container.running
     if not runs and (fault := _why_nothing_starts(member, check.state)):

@@ -49,7 +49,8 @@ def in_present_modes(state: ClusterState) -> tuple[Cluster, UnmovedHosts]:
     def as_found(member: Member) -> Member:
         if member.name not in modes:
             return member
-        return replace(member, settings=member.settings.model_copy(update={"etcd_deploy_mode": modes[member.name]}))
+        settings = member.settings.model_copy(update={"etcd_deploy_mode": modes[member.name]})
+        return replace(member, settings=settings, inventory_mode=member.settings.etcd_deploy_mode)
 
     members = tuple(map(as_found, state.cluster.members))
     leaving = tuple(map(as_found, state.cluster.leaving))

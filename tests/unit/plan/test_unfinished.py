@@ -7,6 +7,7 @@ from random import Random
 import pytest
 
 from nornir_etcd.model.state import cluster_state
+from nornir_etcd.plan.data.exchange import in_present_modes
 from nornir_etcd.plan.data.restore import data_to_restore
 from nornir_etcd.plan.unfinished import unfinished_work
 from nornir_etcd.report.problems import problems
@@ -62,6 +63,15 @@ def test_the_only_advice_is_the_command_that_continues_the_work(begin, action, c
     remedy = walk.advice()
     assert remedy.split("`")[1].startswith(f"nornir-etcd {command}")
     assert sum(problem.counts for problem in problems(walk.verify())) <= 1
+
+
+def test_a_command_that_keeps_the_modes_of_the_hosts_names_the_move_to_that_of_the_inventory():
+    walk = killed(first.move, "move-member", mode="systemd")
+    unmoved = next(member for member in state_of(walk).members if member.is_moving)
+    walk.site.hosts[unmoved.name].write(unmoved.paths.other.moving, "")
+    as_found, _ = in_present_modes(state_of(walk))
+    (work,) = unfinished_work(cluster_state(as_found, walk.site.observe(as_found.members)))
+    assert (work.problem, work.back) == (Mentions("to a static Pod", unmoved.name), Mentions("to systemd"))
 
 
 @pytest.mark.parametrize("words", sorted(set(COMMANDS) - {"restore", "restore --abort", "recover", "backup create"}))
