@@ -10,7 +10,6 @@ from typing import Final
 from docs.generator.markdown import blocks, code, codes, table
 from docs.generator.settings import default_settings
 from nornir_etcd.apply.data.diversion import TABLE
-from nornir_etcd.apply.locks import host_lock
 from nornir_etcd.apply.nodes.marker import MARKER
 from nornir_etcd.apply.temporary_etcd.host_scripts import MEMORY_FOLDER_PREFIX
 from nornir_etcd.backups.catalogue import night_path
@@ -25,6 +24,7 @@ from nornir_etcd.model.backup_manifest import Backup
 from nornir_etcd.model.history import HISTORY_FILE
 from nornir_etcd.model.node import CORDON_ANNOTATION
 from nornir_etcd.model.own_keys import DIAGNOSE_KEY, LOCK_KEY, RESTARTING_KEY
+from nornir_etcd.model.running import LOCK_FOLDER
 from nornir_etcd.signers.store import BUNDLE, TRUST
 from nornir_etcd.ssh import upload
 from nornir_etcd.ssh.push import STAGED_PREFIX
@@ -169,7 +169,7 @@ def _temporary() -> list[Row]:
     stale = f"after use; if incomplete, by an upload {upload.STALE_DAYS} days later"
     return [
         (
-            f"{host_lock.FOLDER}/lock",
+            f"{LOCK_FOLDER}/lock",
             0o600,
             "The host's lock (`flock`). It names the run that holds it.",
             "by a reboot",

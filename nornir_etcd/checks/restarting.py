@@ -24,7 +24,7 @@ def _check_restarting(check: Check, member: MemberState) -> Findings:
     """Is the member down because a running command restarts it?
 
     It is only reported while it explains other findings, the cluster has a quorum, and the step is within its time
-    limit. It needs that command's lock in etcd.
+    limit. It needs that command's lock in etcd. With `--no-ssh`, a killed command seems at work for up to a minute.
 
     Cause: A command such as `upgrade`, `deploy` or `maintain`, or a runbook, is at work on the member or its host.
 

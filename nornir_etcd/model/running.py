@@ -1,7 +1,7 @@
 """The note with which a run tells other commands which members it is restarting, so that they raise no alarm.
 
-It is the value of `RESTARTING_KEY`, and has the lease of the run's lock. So it disappears with the run, even if that is
-killed. No plan depends on it.
+It is the value of `RESTARTING_KEY`, and has the lease of the run's lock. So it outlasts a run that is
+killed by a minute at most. No plan depends on it.
 """
 
 from __future__ import annotations
@@ -13,6 +13,12 @@ from pydantic import AwareDatetime, BaseModel, Field
 
 from nornir_etcd.model.cluster import Member
 
+LOCK_FOLDER = "/run/nornir-etcd"
+"""The folder of the lock file on each host.
+
+Only root can write there, so no other user can create a link or a file. A reboot empties the folder and ends the
+processes that hold a lock.
+"""
 GRACE = timedelta(seconds=30)
 """The time for which a member stays in the note after the run has gone on: an observation may have begun earlier."""
 

@@ -7,10 +7,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.model.own_keys import RESTARTING_KEY
 from tests.faults.boundaries import Watched
 from tests.faults.faults import MANIFEST, Faults, completes, nothing_is_half, wait_for
-from tests.lab.workspace import ETCDCTL
 from tests.mentions import Mentions
 
 if TYPE_CHECKING:
@@ -104,7 +102,6 @@ def test_after_a_power_failure_verify_names_it_and_the_same_command_puts_it_back
         workspace.lab.kill(NODE)
         run.kill()
     workspace.lab.start(NODE)
-    workspace.lab.run("node-2", f"{ETCDCTL} del {RESTARTING_KEY.decode()}")  # The killed run's lease takes a minute.
     verified = workspace.verify(code=1)
     problem, remedy, *_ = verified.out.splitlines()
     assert problem == Mentions("restart", "manifest out", NODE)

@@ -11,8 +11,9 @@ from typing import TYPE_CHECKING, Self
 
 import pytest
 
-from nornir_etcd.apply.locks.host_lock import FOLDER, HostLock, take_host_lock
+from nornir_etcd.apply.locks.host_lock import HostLock, take_host_lock
 from nornir_etcd.exceptions import ConnectionLost
+from nornir_etcd.model.running import LOCK_FOLDER
 from tests.lab.users import PASSWORD, USER
 from tests.lab.workspace import ETCDCTL, LOCK_HOLDERS, Workspace
 from tests.mentions import Mentions
@@ -103,7 +104,7 @@ def workspace(fresh_lab: Lab, tmp_path: Path) -> Workspace:
 
 
 def nothing_is_left(lab: Lab) -> bool:
-    return all(lab.run(node, f"{HOLDERS}; cat {FOLDER}/lock").stdout == "0\n" for node in NODES)
+    return all(lab.run(node, f"{HOLDERS}; cat {LOCK_FOLDER}/lock").stdout == "0\n" for node in NODES)
 
 
 def test_a_second_run_sees_who_holds_the_lock_and_that_of_a_killed_run_is_taken_over_at_once(
@@ -115,7 +116,10 @@ def test_a_second_run_sees_who_holds_the_lock_and_that_of_a_killed_run_is_taken_
         assert re.fullmatch(r"had [\d.]+ ", first.told("take etcd"))
         assert first.told("lost") == "lost "
         assert "root" in workspace.lab.run("node-1", f"{ETCDCTL} get --print-value-only nornir-etcd/lock").stdout
-        assert workspace.lab.run("node-1", f"stat -c '%U %a' {FOLDER} {FOLDER}/lock").stdout == "root 700\nroot 600\n"
+        assert (
+            workspace.lab.run("node-1", f"stat -c '%U %a' {LOCK_FOLDER} {LOCK_FOLDER}/lock").stdout
+            == "root 700\nroot 600\n"
+        )
         word, *lines = second.told("take etcd").split("\t")
         assert word == "refused"
         by = rf".*\S+@\S+ \(pid {first.process.pid}, deploy\).*\d\d:\d\d:\d\d UTC.*wait"
@@ -204,7 +208,7 @@ def test_a_lock_is_held_by_sudo_with_a_password(users: Users, by_sudo: tuple[Hos
     lock = take_host_lock(host, config, "me", seconds=seconds)
     assert isinstance(lock, HostLock)
     assert take_host_lock(host, config, "other", seconds=seconds) == "me"
-    assert users.lab.run("node-1", f"stat -c '%U %a' {FOLDER} {FOLDER}/lock").stdout == "root 700\nroot 600\n"
+    assert users.lab.run("node-1", f"stat -c '%U %a' {LOCK_FOLDER} {LOCK_FOLDER}/lock").stdout == "root 700\nroot 600\n"
     for _ in range(3 * seconds):
         lock.sign()
         time.sleep(0.5)

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.lab.clusters import KINDS, hand_made
-from nornir_etcd.model.own_keys import RESTARTING_KEY
 from nornir_etcd.testing import lab_for_tests
 from tests.contract.releases import older_minor, programs
 from tests.faults.boundaries import Watched
@@ -254,7 +253,6 @@ def test_a_service_comes_back_whatever_happens_while_it_is_stopped(systemd_lab: 
         with at_the_tool(workspace, node):
             lab.kill(node)
         lab.start(node)
-        lab.run("node-1", f"{ETCDCTL} del {RESTARTING_KEY.decode()}")  # The killed run's lease would take a minute.
         (unfinished,) = workspace.verify(code=1).findings("cluster.unfinished", "critical")
         assert f"the defragmentation of {node} is unfinished" in unfinished["message"]
         night = workspace.run("nightly", "--without", "backup,prove")

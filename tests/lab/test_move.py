@@ -7,8 +7,6 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.lab.clusters import KINDS
-from nornir_etcd.model.own_keys import RESTARTING_KEY
 from tests.faults.boundaries import Watched
 from tests.lab.deployments import deploy_as
 from tests.lab.in_place import adopted, writer
@@ -124,8 +122,6 @@ def test_a_move_is_finished_after_a_power_failure_that_left_both_files(kubespray
         run.kill()
     lab.start(host)
     lab.run(host, "until pgrep -x etcd; do sleep 0.2; done", timeout=60)
-    etcdctl = KINDS["kubespray"].client("node-2").etcdctl
-    lab.run("node-2", f"{etcdctl} del {RESTARTING_KEY.decode()}")  # The killed run's lease would take a minute.
     seen = kubespray.verify(code=4)
     problem, remedy, *_ = seen.out.splitlines()
     assert problem == Mentions("move", "etcd.service", "unfinished", host)

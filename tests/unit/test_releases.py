@@ -17,10 +17,10 @@ import pytest
 
 from nornir_etcd import clusters_in, load_workspace
 from nornir_etcd.apply.deployment.template import render
-from nornir_etcd.apply.locks import host_lock
 from nornir_etcd.apply.locks.holder import Holder, read_holder
 from nornir_etcd.cli import last_run
 from nornir_etcd.model.own_keys import LOCK_KEY
+from nornir_etcd.model.running import LOCK_FOLDER
 from nornir_etcd.report.document import from_json
 from nornir_etcd.workspace import create_workspace
 from tests.mentions import Mentions
@@ -189,7 +189,7 @@ def test_its_notes_about_who_holds_a_lock_are_read(release: Path) -> None:
     holder = read_holder(note)
     assert isinstance(holder, Holder)
     assert holder.runbook == "deploy"
-    assert (host_lock.FOLDER, LOCK_KEY) == ("/run/nornir-etcd", b"nornir-etcd/lock")
+    assert (LOCK_FOLDER, LOCK_KEY) == ("/run/nornir-etcd", b"nornir-etcd/lock")
 
 
 @pytest.mark.parametrize("path", [path for release in RELEASES for path in release.glob("hold.json")])

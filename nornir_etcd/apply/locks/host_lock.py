@@ -17,19 +17,13 @@ from nornir.core.inventory import Host
 from nornir_etcd.apply.locks.holder import LockValidity, now
 from nornir_etcd.exceptions import CommandFailed
 from nornir_etcd.model.history import HISTORY_FILE, MAX_FILE_BYTES
+from nornir_etcd.model.running import LOCK_FOLDER
 from nornir_etcd.ssh.result import missing_command_error
 from nornir_etcd.ssh.run import start_script
 from nornir_etcd.util.shell_scripts import load_scripts
 
 if TYPE_CHECKING:
     import paramiko
-
-FOLDER = "/run/nornir-etcd"
-"""The folder of the lock file on each host.
-
-Only root can write there, so no other user can create a link or a file. A reboot empties the folder and ends the
-processes that hold a lock.
-"""
 
 DEADLINE_SECONDS = 20.0
 """Seconds for a host to answer whether its lock is taken."""
@@ -93,7 +87,7 @@ class HostLock:
         self._channel.close()
 
 
-def take_host_lock(host: Host, config: Config, note: str, *, seconds: int, folder: str = FOLDER) -> HostLock | str:
+def take_host_lock(host: Host, config: Config, note: str, *, seconds: int, folder: str = LOCK_FOLDER) -> HostLock | str:
     """Take a host's lock without waiting, or return who holds it.
 
     Args:
