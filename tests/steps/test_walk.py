@@ -5,6 +5,7 @@ five members, and whether to take a way back that the advice offers. Before half
 the newest are destroyed. A walk passes if all of this holds:
 
 - `restore` is never refused, nor is `recover` without a quorum. Any other refusal names a command in its first lines.
+  Only after a minor upgrade has begun, `restore` may ask for the backup's release.
 - `nightly` saves its backup if a quorum answers.
 - The members are healthy voters of one cluster, with equal hashes. The API servers run, and no host shows unfinished
   work.

@@ -16,6 +16,7 @@ from tests.lab.workspace import MANIFEST, PROGRAM
 from tests.lab.writer import Writer
 from tests.steps.boundaries import HeldRun
 from tests.steps.inside import DEFRAGMENTATION, held_run
+from tests.steps.jobs.deployment import UPGRADE
 from tests.steps.jobs.job import program, succeed
 from tests.steps.losses import Restore, lost_writes
 from tests.steps.pairs import COMMANDS
@@ -119,6 +120,10 @@ class Walk:
         must_save = command == "nightly" and any(self.stage.ask(host, "get", "any") for host in self.stage.statuses())
         backups = self._backups()
         run = self._type(shlex.split(COMMANDS[command]))
+        if [refusal["code"] for refusal in refusals(run)] == ["restore.version"] and self.pair.work == "upgrade":
+            # The backup is from before a minor upgrade, and the remedy is to name its release again.
+            change_inventory(self.stage.workspace, f"set etcd_version to {UPGRADE[0]} in the inventory")
+            run = self._type(shlex.split(COMMANDS[command]))
         outcome = run.cluster["outcome"]
         must_recover = command == "recover" and (is_quorum_lost or self.pair.work == RECOVERY)
         is_last_resort = command == "restore" or must_recover
