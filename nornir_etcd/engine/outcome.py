@@ -144,7 +144,7 @@ def _read_running_change(command: Command, situation: Situation, findings: list[
     """Read which members another run is restarting, if a verification has found problems that this may explain."""
     is_verification = command.plans is None and restarting.check in command.checks
     if is_verification and any(map(restarting.may_explain, findings)):
-        return observe_running_change(situation.nr, situation.state)
+        return observe_running_change(situation.nr, situation.state, situation.observation.began_at)
     return None
 
 

@@ -331,6 +331,7 @@ class ClusterObservation:
     taken_at: float  # seconds since the epoch, controller's clock
     hosts: dict[str, HostObservation]
     endpoints: dict[str, EndpointObservation]  # by host name
+    began_at: float = field(default=0.0, kw_only=True)  # when the first host or member was asked, by the same clock
     # What was asked for. A host or a member may still have failed to show it.
     facts: Fact = field(default=Fact.ALL, kw_only=True)
     # Live members that are not in the inventory, by ID; only read if the run is about membership.

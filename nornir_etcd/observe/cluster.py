@@ -94,6 +94,7 @@ def observe(  # noqa: PLR0913 - the cluster, and what to read
 def _observe_once(  # noqa: PLR0913 - as `observe`
     nr: Nornir, cluster: Cluster, facts: Fact, *, if_degraded: Fact, ssh: bool, earlier: Mapping[str, Scrape] | None
 ) -> ClusterObservation:
+    began_at = time.time()
     deep = bool(facts & (Fact.AUTH | Fact.METRICS))
     read_hosts = partial(_observe_hosts, nr, cluster, ssh=ssh, facts=facts)
     add_hashes = partial(with_hashes, nr, cluster) if Fact.HASHES in facts else dict
@@ -140,7 +141,7 @@ def _observe_once(  # noqa: PLR0913 - as `observe`
             endpoints = add_hashes(query_deeper(endpoints))
     replacing = [name for name, host in hosts.items() if not isinstance(host.data, Unknown) and host.data.is_replacing]
     new_writes = run_on_hosts(nr, read_new_writes, hosts=replacing, cluster=cluster)
-    return ClusterObservation(time.time(), hosts, endpoints, facts=facts, new_writes=new_writes)
+    return ClusterObservation(time.time(), hosts, endpoints, began_at=began_at, facts=facts, new_writes=new_writes)
 
 
 def _forget_last_observation(nr: Nornir) -> None:

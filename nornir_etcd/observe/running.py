@@ -1,9 +1,11 @@
 """Reads the note of a run that is restarting members."""
 
+import time
 from contextlib import suppress
 
 from nornir.core import Nornir
 from nornir.core.task import Task
+from pydantic import ValidationError
 
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.etcd_client.rpc import call_etcd
@@ -16,32 +18,31 @@ from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.ssh.run import run_script
 
 
-def observe_running_change(nr: Nornir, state: ClusterState) -> RunningChange | None:
-    """Return the present note, or else the one from when the observation began. The run may have ended in between.
+def observe_running_change(nr: Nornir, state: ClusterState, began_at: float) -> RunningChange | None:
+    """Return the note of a run that was at work during the observation that began at this time.
 
-    A run that ends removes its note before it frees the hosts. So a note that outlasts their locks is a killed run's.
+    The note of a killed run lasts as long as its lease, but its locks on the hosts end at once.
     """
-    present, earlier = _read_notes(nr, state)
-    if present and _are_hosts_free(nr, state) and _read_notes(nr, state)[0] == present:
-        return None
-    return present or earlier
+    note = _read_note(nr, state)
+    readable = [member.name for member in state.members if note and member.host.error is None]
+    answers = run_on_hosts(nr, _is_free_since, hosts=readable, cluster=state.cluster, since=began_at).values()
+    return None if answers and all(answer is True for answer in answers) else note
 
 
-def _are_hosts_free(nr: Nornir, state: ClusterState) -> bool:
-    """Whether hosts could be read, and none of them is locked."""
-    readable = [member.name for member in state.members if member.host.error is None]
-    answers = run_on_hosts(nr, _is_free, hosts=readable, cluster=state.cluster).values()
-    return bool(answers) and all(answer is True for answer in answers)
-
-
-def _is_free(task: Task, cluster: Cluster) -> bool:
-    script = f"[ -s {LOCK_FOLDER}/lock ] || echo free"
+def _is_free_since(task: Task, cluster: Cluster, since: float) -> bool:
+    """Whether no run has held the host's lock since that time. A run empties the file when it frees the lock."""
+    lock = f"{LOCK_FOLDER}/lock"
+    script = f"[ -s {lock} ] || {{ date +%s.%N; date -r {lock} +%s.%N || echo 0; }}"
     timeout = cluster.member(task.host.name).settings.etcd_host_timeout
-    return bool(run_script(task.host, task.nornir.config, script, deadline=timeout, purpose="read the lock").stdout)
+    answer = run_script(task.host, task.nornir.config, script, deadline=timeout, purpose="read the lock").stdout
+    if not answer:
+        return False
+    now, freed_at = map(float, answer.split())
+    return now - freed_at > time.time() - since
 
 
-def _read_notes(nr: Nornir, state: ClusterState) -> tuple[RunningChange | None, RunningChange | None]:
-    """Return the present note, and the one from when the observation began."""
+def _read_note(nr: Nornir, state: ClusterState) -> RunningChange | None:
+    """Return the present note, or else the one from when the observation began. The run may have ended in between."""
     members = state.on(state.healthy)
     first_revision = min((member.status.revision for member in members if member.status), default=0)
     reads = [
@@ -49,10 +50,9 @@ def _read_notes(nr: Nornir, state: ClusterState) -> tuple[RunningChange | None, 
         for revision in (0, first_revision)
     ]
     for member in members:  # The run may just have gone on to one of them.
-        with suppress(NornirEtcdError, ValueError):
+        with suppress(NornirEtcdError, ValidationError):
             client = etcd_client(nr.inventory.hosts[member.name], nr.config, member)
             answer = call_etcd(client, "KV/Txn", member.settings.etcd_timeout, success=reads)
-            found = (response.response_range.kvs for response in answer.responses)
-            present, earlier = (RunningChange.model_validate_json(kvs[0].value) if kvs else None for kvs in found)
-            return present, earlier
-    return None, None
+            notes = [pair.value for response in answer.responses for pair in response.response_range.kvs]
+            return RunningChange.model_validate_json(notes[0]) if notes else None
+    return None
