@@ -296,6 +296,8 @@ def certificate_is_due_and_the_key_of_the_ca_is_lost(cluster):
 CASES = [(kind, name) for kind in KINDS for name, fault in FAULTS.items() if kind in fault.kinds]
 REPAIRED: dict[str, AnyCluster] = {}
 """The cluster that the last test has left healthy, by its kind."""
+LASTING = {"member_has_another_release", "two_members_are_stopped"}
+"""The repair of these faults leaves another release, or another manifest than kubeadm's on the first member."""
 
 
 @pytest.mark.parametrize(("kind", "name"), CASES)
@@ -315,12 +317,12 @@ def test_the_advice_removes_a_fault(
 
     if kind in fault.person:
         with pytest.raises(NeedsPerson, match=fault.person[kind]):
-            follow(cluster.workspace, run)
+            print(run.out, follow(cluster.workspace, run))  # noqa: T201 - pytest adds it to a failure
         return
     print(run.out, follow(cluster.workspace, run))  # noqa: T201 - it shows with `pytest -rP`
     for node in NODES:
         assert cluster.run(node, f"{cluster.etcdctl(node)} get kept --print-value-only") == "value\n"
     served = describe(cluster.read(NODE, cluster.paths[NODE].certificate))
     assert kind == "kubespray" or not served.is_valid_for(etcd_lab.node("node-1").address)
-    if name != "member_has_another_release":
+    if name not in LASTING:
         REPAIRED[kind] = cluster
