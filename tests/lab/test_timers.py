@@ -171,7 +171,8 @@ def test_verify_needs_no_writable_workspace(workspace):
 def test_an_audit_that_cannot_ask_etcd_is_not_ok(workspace):
     audit = workspace.verify("--check", "cis", "--output", "audit.md", "--output", "audit.html")
     results = {row["number"]: row["result"] for row in audit.cluster["controls"]}
-    assert (results["1.1.11"], results["1.1.12"], results["2.2"], results["2.7"]) == ("pass", "fail", "pass", "fail")
+    assert (results["1.1.11"], results["1.1.12"], results["2.2"]) == ("pass", "fail", "pass")
+    assert results["2.7"] == "waived", "the lab's inventory waives the shared CA"
     for name in ("audit.md", "audit.html"):
         assert (workspace.directory / name).read_text() == Mentions(*results)
     (workspace.directory / "certs").rename(workspace.directory / "away")
