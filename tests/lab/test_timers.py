@@ -168,6 +168,19 @@ def test_verify_needs_no_writable_workspace(workspace):
         workspace.verify()
 
 
+@contextmanager
+def client_port_closed(lab):
+    """Close it for the hosts themselves too, which would otherwise lend the controller a tunnel."""
+    chain = "chain in { type filter hook input priority 0; tcp dport 2379 reject with tcp reset; }"
+    try:
+        for node in lab.nodes:
+            lab.run(node.name, f"nft 'table inet audit {{ {chain}; }}'")
+        yield
+    finally:
+        for node in lab.nodes:
+            lab.run(node.name, "nft delete table inet audit", check=False)
+
+
 def test_an_audit_that_cannot_ask_etcd_is_not_ok(workspace):
     audit = workspace.verify("--check", "cis", "--output", "audit.md", "--output", "audit.html")
     results = {row["number"]: row["result"] for row in audit.cluster["controls"]}
@@ -175,6 +188,6 @@ def test_an_audit_that_cannot_ask_etcd_is_not_ok(workspace):
     assert results["2.7"] == "waived", "the lab's inventory waives the shared CA"
     for name in ("audit.md", "audit.html"):
         assert (workspace.directory / name).read_text() == Mentions(*results)
-    (workspace.directory / "certs").rename(workspace.directory / "away")
-    clone = workspace.verify("--check", "cis", code=4)
-    assert {row["result"] for row in clone.cluster["controls"] if row["number"] == "1.2.27"} == {"unknown"}
+    with client_port_closed(workspace.lab):
+        blind = workspace.verify("--check", "cis", code=4)
+    assert {row["result"] for row in blind.cluster["controls"] if row["number"] == "1.2.27"} == {"unknown"}
