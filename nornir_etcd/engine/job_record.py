@@ -52,9 +52,8 @@ class JobRecord:
         outcome: Ending = "failed"
         if report and not report.stopped:
             outcome = "stopped" if self.is_stopped else "done"
-        run_on_hosts(
-            nr, _append, hosts=self.hosts, line=self.begun.later(hosts_by_action(self.changed), outcome).line()
-        )
+        record = self.begun.later(hosts_by_action(self.changed), outcome)
+        run_on_hosts(nr, _append, hosts=self.hosts, line=record.line())
 
 
 def _append(task: Task, line: bytes) -> None:

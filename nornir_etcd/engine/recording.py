@@ -1,4 +1,7 @@
-"""Leaves the record of a run on the hosts. It travels with the signals of the host locks, and needs no answer."""
+"""Leaves the record of a run on the hosts. It travels with the signals of the host locks, and needs no answer.
+
+Only the end of a runbook or of `nightly` comes after the locks are free: see `job_record`.
+"""
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field

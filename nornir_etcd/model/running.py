@@ -1,7 +1,7 @@
 """The note with which a run tells other commands which members it is restarting, so that they raise no alarm.
 
-It is the value of `RESTARTING_KEY`, and has the lease of the run's lock. So it outlasts a run that is
-killed by a minute at most. No plan depends on it.
+It is the value of `RESTARTING_KEY`, and has the lease of the run's lock. If the run is killed, the note stays
+for up to a minute. No plan depends on it.
 """
 
 from __future__ import annotations
