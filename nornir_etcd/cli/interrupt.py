@@ -18,6 +18,7 @@ from contextlib import contextmanager, suppress
 from typing import NoReturn
 
 from nornir_etcd.report.exit_codes import INTERRUPTED
+from nornir_etcd.util.backlog import write_in_order
 from nornir_etcd.util.signals import STOP_SIGNALS, VERIFY_ADVICE
 
 UNCHANGED = "nothing was changed"
@@ -60,9 +61,11 @@ def on_interrupt(
         if is_first and not finish():
             _exit_now(then, doing, save)
         if is_first or number == signal.SIGINT:
-            how = "again" if number == signal.SIGINT else "twice"
-            activity = _stop_display(doing) or "the running steps"
-            _print_unbuffered(f"finishing {activity}; press Ctrl-C {how} to end at once")
+            write_in_order(lambda: say_finishing("again" if number == signal.SIGINT else "twice"))
+
+    def say_finishing(how: str) -> None:
+        activity = _stop_display(doing) or "the running steps"
+        _print_unbuffered(f"finishing {activity}; press Ctrl-C {how} to end at once")
 
     handle_stop_signals(handle)
 

@@ -6,11 +6,13 @@ import io
 import re
 import sys
 import threading
-from contextlib import redirect_stderr, redirect_stdout, suppress
+from contextlib import redirect_stderr, redirect_stdout
+from functools import partial
 
 from nornir.core.task import AggregatedResult, Task
 
 from nornir_etcd.engine.display.processor import ProgressProcessor, ignore_event
+from nornir_etcd.util.backlog import write_in_order
 from nornir_etcd.util.escape import escape_controls
 
 __all__ = ["ProgressProcessor", "ResultProcessor"]
@@ -35,6 +37,6 @@ class ResultProcessor:
         with self._lock, redirect_stdout(io.StringIO()) as printed:
             self._print_result(result)
         text = re.sub(r"\x1b\[\d+m", "", printed.getvalue())  # This removes the colours that print_result adds.
-        with self._lock, suppress(OSError):
-            sys.stdout.write("".join(f"{escape_controls(line)}\n" for line in text.splitlines()))
-            sys.stdout.flush()
+        lines = "".join(f"{escape_controls(line)}\n" for line in text.splitlines())
+        with self._lock:  # Otherwise, another thread may have redirected stdout.
+            write_in_order(partial(print, lines, end="", file=sys.stdout, flush=True))

@@ -4,11 +4,12 @@ import inspect
 import logging
 import sys
 from collections.abc import Callable, Iterable
-from contextlib import suppress
+from functools import partial
 
 from nornir.core.exceptions import NornirSubTaskError
 
 from nornir_etcd.exceptions import NornirEtcdError
+from nornir_etcd.util.backlog import write_in_order
 from nornir_etcd.util.escape import escape_controls
 
 _FAILED_LOGS: set[str] = set()
@@ -39,8 +40,7 @@ def _make_readable(handler: logging.Handler) -> None:
             _FAILED_LOGS.add(path)
             error = sys.exc_info()[1]
             line = f"error: the log {path} cannot be written: {getattr(error, 'strerror', None) or error}"
-            with suppress(OSError):  # The step that logs must go on, even if stderr is on the same full disk.
-                print(escape_controls(line), file=sys.stderr, flush=True)  # noqa: T201 - not logging's traceback
+            write_in_order(partial(print, escape_controls(line), file=sys.stderr, flush=True))
 
     handler.addFilter(shorten_record)
     handler.handleError = report_failure  # type: ignore[assignment, method-assign]  # Nornir creates the handler

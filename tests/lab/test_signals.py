@@ -8,17 +8,21 @@ import pty
 import signal
 import subprocess
 import sys
+import termios
 import time
+from contextlib import closing
 from typing import TYPE_CHECKING
 
 import pytest
 import yaml
+from rich.text import Text
 
 from tests.faults.boundaries import Watched
 from tests.lab import apiserver
 from tests.lab.deployments import deployed
 from tests.lab.workspace import ETCDCTL, PROGRAM, Workspace
 from tests.mentions import Mentions
+from tests.unit.cli.terminal import Terminal
 from tests.unit.program import full_device
 
 if TYPE_CHECKING:
@@ -54,7 +58,7 @@ def workspace(fresh_lab: Lab, tmp_path: Path) -> Workspace:
     return made
 
 
-def await_log(workspace: Workspace, process: subprocess.Popen[str], text: str) -> None:
+def await_log(workspace: Workspace, process: subprocess.Popen, text: str) -> None:
     deadline = time.monotonic() + 120
     while text not in (workspace.directory / "nornir.log").read_text():
         assert process.poll() is None, workspace.finish(process)
@@ -91,12 +95,13 @@ def use_jump_host(workspace: Workspace) -> None:
     path.write_text(yaml.safe_dump(groups))
 
 
-def test_a_restore_through_a_jump_host_outlives_its_terminal(workspace: Workspace) -> None:
+def test_a_restore_through_a_jump_host_outlives_its_terminal(workspace: Workspace, request) -> None:
     use_jump_host(workspace)
     controller, end = pty.openpty()
     argv = ("setsid", "--ctty", str(PROGRAM), *RESTORE, "--output", "report.json", "--events", "events")
     streams = {"stdin": end, "stdout": end, "stderr": end}
     process = subprocess.Popen(argv, cwd=workspace.directory, env=os.environ | {"TERM": "xterm"}, **streams)  # type: ignore[call-overload] # noqa: S603 - the program under test
+    request.addfinalizer(process.kill)  # A run that hangs would keep its locks during the next test.
     os.close(end)
     await_log(workspace, process, "/stop-member")
     assert subprocess.run(["pgrep", "-g", str(process.pid), "-x", "ssh"], check=False).returncode == 0  # noqa: S603, S607 - procps
@@ -109,6 +114,20 @@ def test_a_restore_through_a_jump_host_outlives_its_terminal(workspace: Workspac
     assert json.dumps(run.report) == NO_ADVICE
     assert json.loads((workspace.directory / "events").read_text().splitlines()[-1])["status"] == "0"
     assert_serves(workspace)
+
+
+def test_a_restore_does_not_wait_for_a_stalled_terminal(workspace: Workspace) -> None:
+    terminal = Terminal(workspace.directory, *RESTORE, TERM="xterm")
+    with closing(terminal):
+        await_log(workspace, terminal.process, "/stop-member")
+        termios.tcflow(terminal.end, termios.TCOOFF)  # Ctrl-S does the same.
+        terminal.process.terminate()
+        await_log(workspace, terminal.process, "run finished: exit code 0")
+        assert_serves(workspace)
+        termios.tcflow(terminal.end, termios.TCOON)
+        assert terminal.ended() == 0
+    assert Text.from_ansi(terminal.shown.decode()).plain == NO_ADVICE
+    assert b"finishing" in terminal.shown
 
 
 def test_a_script_and_a_runbook_complete_their_restore_and_never_advise_it_again(workspace: Workspace) -> None:

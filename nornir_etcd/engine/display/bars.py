@@ -56,9 +56,7 @@ class ProgressLines(Progress):
                 super().stop()
 
     def refresh(self) -> None:
-        """Redraw the lines."""
-        with suppress(OSError):
-            super().refresh()
+        """Leave all drawing to rich's own thread, so that no task waits for a terminal that takes no output."""
 
 
 class TransferBars(ProgressLines):

@@ -6,7 +6,7 @@ import threading
 import time
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from typing import Any, Self
 
 from nornir.core.inventory import Host
@@ -20,6 +20,7 @@ from nornir_etcd.engine.interruption import interrupt_process
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.events import Event
 from nornir_etcd.report.fleet import FleetTotals
+from nornir_etcd.util.backlog import await_backlog, write_in_order
 from nornir_etcd.util.escape import escape_controls
 
 LABELS = {action.value: action.value for action in Action} | {
@@ -85,6 +86,7 @@ class ProgressProcessor:
         return self
 
     def __exit__(self, *_: object) -> None:
+        await_backlog()
         self._display.stop()
 
     def interrupted(self) -> str:
@@ -114,6 +116,7 @@ class ProgressProcessor:
     @contextmanager
     def paused(self) -> Iterator[None]:
         """Hide the display while a question is on the terminal."""
+        await_backlog()
         self._display.stop()
         try:
             yield
@@ -128,8 +131,8 @@ class ProgressProcessor:
                 time.sleep(_EXIT_POLL_SECONDS)
         with self._lock:
             if event.event == "notice":
-                with suppress(OSError):
-                    self._display.console.out(escape_controls(f"note: {event.cluster}: {event.text}"), highlight=False)
+                note = escape_controls(f"note: {event.cluster}: {event.text}")
+                write_in_order(lambda: self._display.console.out(note, highlight=False))
             if event.event in {"step-started", "step-finished"}:
                 self._show_step(event)
             self._show_transfer(event)

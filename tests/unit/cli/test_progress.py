@@ -3,7 +3,11 @@
 from __future__ import annotations
 
 import inspect
+import os
+import pty
+import re
 import sys
+import termios
 import threading
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
@@ -278,6 +282,34 @@ def test_a_terminal_that_goes_away_ends_no_run(monkeypatch: pytest.MonkeyPatch) 
     assert sorted(result) == ["a", "b"]
     monkeypatch.setattr(sys, "stdout", Terminal())
     assert not nornir("a").with_processors([ResultProcessor()]).run(task=observe_host).failed
+
+
+def test_a_run_goes_on_while_its_terminal_is_stalled_and_no_line_is_lost(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("TERM", "xterm")
+    controller, end = pty.openpty()
+    with os.fdopen(controller, "rb", buffering=0) as screen, os.fdopen(end, "w") as terminal:
+        monkeypatch.setattr(sys, "stdout", terminal)
+        monkeypatch.setattr(sys, "stderr", terminal)
+        with ProgressProcessor() as progress:
+            nr = nornir("a").with_processors([progress, ResultProcessor()])
+
+            def work() -> None:
+                for text in ("first", "second", "third"):
+                    Announcer(progress.show_event, "restore", "blue")("notice", text=text)
+                nr.run(task=observe_host)
+
+            termios.tcflow(end, termios.TCOOFF)  # Ctrl-S does the same.
+            worker = threading.Thread(target=work)
+            worker.start()
+            worker.join(30)
+            has_waited = worker.is_alive()
+            termios.tcflow(end, termios.TCOON)
+        print("report", file=terminal, flush=True)
+        shown = b""
+        while b"report" not in shown:
+            shown += screen.read(4096)
+    assert not has_waited
+    assert re.search(b"first.*second.*third.*END observe_host.*report", shown, re.DOTALL)
 
 
 @pytest.mark.parametrize("processor", [ProgressProcessor, ResultProcessor])
