@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import pty
+import re
 import signal
 import subprocess
 import sys
@@ -15,7 +16,6 @@ from typing import TYPE_CHECKING
 
 import pytest
 import yaml
-from rich.text import Text
 
 from tests.faults.boundaries import Watched
 from tests.lab import apiserver
@@ -126,7 +126,7 @@ def test_a_restore_does_not_wait_for_a_stalled_terminal(workspace: Workspace) ->
         assert_serves(workspace)
         termios.tcflow(terminal.end, termios.TCOON)
         assert terminal.ended() == 0
-    assert Text.from_ansi(terminal.shown.decode()).plain == NO_ADVICE
+    assert re.sub(r"\x1b\[[\d;]*m", "", terminal.shown.decode()) == NO_ADVICE
     assert b"finishing" in terminal.shown
 
 
