@@ -72,6 +72,11 @@ def expired_waivers(cluster: Cluster, today: date) -> Iterator[Finding]:
         yield Finding(code=KIND.code, severity=Severity.OK, subject=cluster.name, message="every waiver is valid")
 
 
+def confirms_validity(finding: Finding) -> bool:
+    """Return whether a finding only says that no waiver has expired."""
+    return finding.code == KIND.code and finding.severity is Severity.OK
+
+
 def subject_names(clusters: Iterable[Cluster]) -> set[str]:
     """Return the names of clusters and of their hosts."""
     return {name for cluster in clusters for name in (cluster.name, *(host.name for host in cluster.hosts))}

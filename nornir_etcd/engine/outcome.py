@@ -66,6 +66,9 @@ def check_and_report(command: Command, progress: ClusterProgress) -> Generator[S
     running = _read_running_change(command, situation, findings)
     selected = _selected_findings(situation, [*progress.preflight, *findings], absence, running, now)
     selected, suspects = _with_runs_before(selected, situation) if command.plans is None else (selected, [])
+    if not command.checks:
+        # Reports tell a verification by its checks that are ok. With one, `diagnose` would begin with the health.
+        selected = [finding for finding in selected if not waivers.confirms_validity(finding)]
     shows = situation.run.selection.shows
     report = ClusterReport(
         name=cluster.name,

@@ -85,6 +85,18 @@ def test_nothing_is_written_without_the_option_or_in_a_dry_run(staged: Stage) ->
     assert revision(staged) == before
 
 
+def test_a_valid_waiver_does_not_make_a_measurement_a_verification(staged: Stage) -> None:
+    """The lab's inventory has a waiver."""
+    for words in (("diagnose", SHORT), ("usage",)):
+        run = staged.workspace.run(*words)
+        assert "waiver.expired" not in [finding["code"] for finding in run.cluster["findings"]]
+        assert "members healthy" not in run.out.partition("\n")[0]
+    verified = staged.workspace.run("verify", "--check", "waiver")
+    assert [(finding["code"], finding["severity"]) for finding in verified.cluster["findings"]] == [
+        ("waiver.expired", "ok")
+    ]
+
+
 def test_the_key_of_a_killed_run_expires(staged: Stage) -> None:
     process = staged.workspace.start("diagnose", "--write", SHORT)
     wait_for(lambda: own_key(staged), "the key is not written")

@@ -6,13 +6,8 @@ from tests.lab.slowness.scene import Expected
 from tests.lab.workspace import Run
 
 
-def problems(run: Run) -> list[dict]:
-    """Return the findings without the one that says that the lab's waiver is valid."""
-    return [finding for finding in run.cluster["findings"] if finding["severity"] != "ok"]
-
-
 def first_code(run: Run) -> str | None:
-    return next((finding["code"] for finding in problems(run)), None)
+    return next((finding["code"] for finding in run.cluster["findings"]), None)
 
 
 def names_cause(run: Run, expected: Expected) -> bool:
@@ -23,5 +18,5 @@ def names_cause(run: Run, expected: Expected) -> bool:
 
 def is_calm(run: Run) -> bool:
     """Return whether a run names no cause, or only the busy machine whose cores all hosts share."""
-    findings = problems(run)
+    findings = run.cluster["findings"]
     return run.code == 0 and all(re.search("the machine is busy|CPU steal", finding["message"]) for finding in findings)
