@@ -1,15 +1,16 @@
 """Reads and changes the ConfigMap kubeadm-config through kubectl on a control-plane host."""
 
 import json
+import time
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any
 
 from nornir.core import Nornir
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.apiserver.turns import POLL_SECONDS
-from nornir_etcd.apply.task_host import poll_until_ok
-from nornir_etcd.exceptions import StepFailed
+from nornir_etcd.exceptions import CommandFailed, StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.definition import definition_diff
 from nornir_etcd.model.kubeadm_config import (
@@ -87,9 +88,7 @@ def update_kubeadm_encryption(task: Task, cluster: Cluster, path: str) -> Result
 
 
 def _edit_config_map(task: Task, cluster: Cluster, edit: Callable[[str], str]) -> Result:
-    if not task.is_dry_run():
-        _await_api(task, cluster)
-    config_map = _read_config_map(task, cluster)
+    config_map = _read_config_map(task, cluster) if task.is_dry_run() else _await_config_map(task, cluster)
     before = config_map["data"][KEY]
     try:
         after = edit(before)
@@ -102,14 +101,18 @@ def _edit_config_map(task: Task, cluster: Cluster, edit: Callable[[str], str]) -
     return Result(task.host, changed=bool(diff), diff=diff)
 
 
-def _await_api(task: Task, cluster: Cluster) -> None:
-    """Wait while the API server refuses connections: it may have stopped with the last member that restarted."""
+def _await_config_map(task: Task, cluster: Cluster) -> dict[str, Any]:
+    """Read the ConfigMap as soon as the API server sends it. That may have stopped with the last member that restarted.
 
-    def problem() -> str:
-        answer = read_or_unknown(lambda: _kubectl(task, cluster, "get"))
-        return answer.reason if isinstance(answer, Unknown) and "refused" in answer.reason else ""
-
-    poll_until_ok(problem, cluster.member(task.host.name).settings.etcd_health_timeout, POLL_SECONDS)
+    Every failure of kubectl is waited for. An API server refuses connections while it restarts, hangs until it has
+    reconnected to etcd, and may deny access until it has read the roles.
+    """
+    deadline = time.monotonic() + cluster.member(task.host.name).settings.etcd_health_timeout
+    while time.monotonic() < deadline:
+        with suppress(CommandFailed):
+            return _read_config_map(task, cluster)
+        time.sleep(POLL_SECONDS)
+    return _read_config_map(task, cluster)
 
 
 def _read_config_map(task: Task, cluster: Cluster) -> dict[str, Any]:

@@ -19,8 +19,11 @@ class Api(http.server.BaseHTTPRequestHandler):
     store = Path(sys.argv[-1])
 
     def do_GET(self) -> None:
-        """Send it."""
-        self._answer(200, self.store.read_bytes())
+        """Send it, or else the next of the statuses in the file `statuses`."""
+        script = self.store.with_name("statuses")
+        status, *later = (script.read_text().split() if script.exists() else []) or ["200"]
+        script.write_text(" ".join(later))
+        self._answer(int(status), self.store.read_bytes() if status == "200" else b"{}")
 
     def do_PUT(self) -> None:
         """Replace it, unless somebody else has changed it."""

@@ -120,6 +120,9 @@ def test_values_that_kubeadms_configuration_has_follow_without_the_option(fresh_
     upgraded = upgrade(workspace, later)
     assert (image_tag(configured(config)), "--update-kubeadm-config" in upgraded.out) == (later, False)
     vary_group(workspace, etcd_metrics_address="all")
+    statuses = config.with_name("statuses")
+    statuses.write_text("200 504 403 500")  # After the plan has read it, the API server needs a while to serve again.
     assert "--update-kubeadm-config" not in workspace.deploy().out
+    assert statuses.read_text() == ""
     assert "http://0.0.0.0:2381" in configured(config)
     assert workspace.deploy().cluster["plan"] == []
