@@ -117,12 +117,14 @@ def test_values_that_kubeadms_configuration_has_follow_without_the_option(fresh_
     config = serve_kubeadm_config(fresh_lab, "node-1")
     metrics = "    extraArgs: [{name: listen-metrics-urls, value: 'http://127.0.0.1:2381'}]\n"
     configure(config, CONFIGURATION.replace("  local:\n", f"  local:\n    imageTag: {former}\n{metrics}"))
-    upgraded = upgrade(workspace, later)
+    statuses = config.with_name("statuses")
+    with Watched(workspace, "upgrade", "--to", later) as upgrading:
+        upgrading.step("step-finished", "upgrade-member")
+        statuses.write_text("504 403 500")  # After its member's restart, an API server needs a while to serve again.
+        upgraded = upgrading.finish()
+    assert (upgraded.code, statuses.read_text()) == (0, ""), upgraded.out
     assert (image_tag(configured(config)), "--update-kubeadm-config" in upgraded.out) == (later, False)
     vary_group(workspace, etcd_metrics_address="all")
-    statuses = config.with_name("statuses")
-    statuses.write_text("200 504 403 500")  # After the plan has read it, the API server needs a while to serve again.
     assert "--update-kubeadm-config" not in workspace.deploy().out
-    assert statuses.read_text() == ""
     assert "http://0.0.0.0:2381" in configured(config)
     assert workspace.deploy().cluster["plan"] == []
