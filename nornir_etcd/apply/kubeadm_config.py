@@ -102,9 +102,9 @@ def _edit_config_map(task: Task, cluster: Cluster, edit: Callable[[str], str]) -
 
 
 def _await_config_map(task: Task, cluster: Cluster) -> dict[str, Any]:
-    """Read the ConfigMap as soon as the API server sends it. That may have stopped with the last member that restarted.
+    """Read the ConfigMap, and wait for the API server, which may have stopped with the last member that restarted.
 
-    Every failure of kubectl is waited for. An API server refuses connections while it restarts, hangs until it has
+    Any failure of kubectl may be temporary: an API server refuses connections while it restarts, hangs until it has
     reconnected to etcd, and may deny access until it has read the roles.
     """
     deadline = time.monotonic() + cluster.member(task.host.name).settings.etcd_health_timeout

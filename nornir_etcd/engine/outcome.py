@@ -67,7 +67,7 @@ def check_and_report(command: Command, progress: ClusterProgress) -> Generator[S
     selected = _selected_findings(situation, [*progress.preflight, *findings], absence, running, now)
     selected, suspects = _with_runs_before(selected, situation) if command.plans is None else (selected, [])
     if not command.checks:
-        # Reports tell a verification by its checks that are ok. With one, `diagnose` would begin with the health.
+        # A report with a passed check is shown as a verification, so its first line would be the members' health.
         selected = [finding for finding in selected if not waivers.confirms_validity(finding)]
     shows = situation.run.selection.shows
     report = ClusterReport(
