@@ -11,13 +11,13 @@ from urllib.parse import urlsplit
 
 from hatchling.metadata.plugin.interface import MetadataHookInterface
 
-RELEASE = "0.3.0"
+RELEASE = "0.4.0"
 """The newest section of CHANGELOG.md."""
 SOURCES = Path(__file__).parent
 
 
 def version(root: Path = SOURCES) -> str:
-    """Return the release, the number of commits and the last of them: 0.3.0.post1203+g1a2b3c4d5.
+    """Return the release, the number of commits and the last of them: 0.4.0.post1203+g1a2b3c4d5.
 
     Tags are not read: not every clone has them, and a count from a new tag would start below the builds before it.
     It is not a pre-release, which pip would skip. An sdist does not need this: its PKG-INFO has the version.
