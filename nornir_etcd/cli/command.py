@@ -173,8 +173,9 @@ def _correct_environment() -> None:
 def rarely_collect_garbage() -> None:
     """Tune garbage collection for a short process. By default it takes a third of the CPU time.
 
-    Imports create some 100,000 objects that live until the end. By default (700, 10, 10), Python scans them repeatedly,
-    and once more at exit. It does not scan frozen objects. The scan at exit alone would add 9 % to a `verify`.
+    Imports create some 100,000 objects that live until the end. By default, Python scans them repeatedly, and once more
+    at exit. It does not scan frozen objects. The scan at exit alone would add 9 % to a `verify`. In return, garbage
+    stays longer, which costs about 60 MiB with a thousand hosts.
     """
     gc.set_threshold(300_000, 10, 10)  # `verify` of three hosts stays below this threshold. One scan takes 0.05 s.
     atexit.register(gc.freeze)
