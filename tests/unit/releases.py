@@ -8,8 +8,8 @@ from pathlib import Path
 from tests.unit.program import ROOT
 
 RELEASES = sorted((ROOT / "tests" / "data" / "releases").iterdir())
-PROMISED = ROOT / "tests" / "data" / "releases" / "2a1d22af"
-"""0.3.0: programs that follow its manual keep working."""
+PROMISED = ROOT / "tests" / "data" / "releases" / "097bdd66"
+"""0.4.0: programs that follow its manual keep working."""
 
 
 def copy_of(release: Path, folder: Path) -> Path:

@@ -36,6 +36,15 @@ RELEASED_FILES = [
     if not line.startswith("#")
 ]
 RELEASED = {name for _, _, name in RELEASED_FILES}
+MIDDLE_RELEASES = list(dict.fromkeys(commit for commit, _, _ in RELEASED_FILES))[1:-2]
+"""All but the first and the last two. CI opens all their files, but leaves out the other costly tests to save time."""
+long_for_middle_releases = pytest.mark.parametrize(
+    "release",
+    [
+        pytest.param(path, id=path.name, marks=pytest.mark.long if path.name in MIDDLE_RELEASES else ())
+        for path in RELEASES
+    ],
+)
 
 
 @pytest.fixture(params=RELEASES, ids=lambda path: path.name)
@@ -74,6 +83,7 @@ def test_the_runbooks_of_the_promised_release_run_unchanged(name: str, tmp_path:
 
 
 @pytest.mark.costly
+@long_for_middle_releases
 def test_its_reports_are_read_shown_and_compared(workspace: Path) -> None:
     before = "upgrade.json" if (workspace / "upgrade.json").exists() else "deploy.json"
     after = "report.json"
@@ -86,11 +96,16 @@ def test_its_reports_are_read_shown_and_compared(workspace: Path) -> None:
     assert run(PROGRAM, "report", "diff", before, after, cwd=workspace).err == ""
 
 
-@pytest.mark.costly
-def test_all_that_its_commands_have_reported_is_read(workspace: Path) -> None:
+def test_all_that_its_commands_have_reported_is_read(release: Path) -> None:
     """The reports of --only-changes, too: otherwise every known problem would be mailed again."""
-    for path in workspace.glob("*.json"):
+    for path in release.glob("workspace/*.json"):
         assert last_run.read_last_report(path) is not None, path.name
+
+
+@pytest.mark.costly
+@long_for_middle_releases
+def test_all_that_its_commands_have_reported_is_shown(workspace: Path) -> None:
+    for path in workspace.glob("*.json"):
         shown = run(PROGRAM, "report", "show", path.name, cwd=workspace)
         assert (shown.code, shown.err) == (0, ""), path.name
 
@@ -122,6 +137,7 @@ def test_its_inventory_images_and_backups_are_read_without_a_warning(workspace: 
 
 
 @pytest.mark.costly
+@long_for_middle_releases
 def test_init_offers_what_is_new_and_keeps_what_a_person_has_changed(workspace: Path, tmp_path: Path) -> None:
     own = {"runbooks/deploy.py": "# mine\n", "inventory/groups.yaml": "# mine\n"}
     for name, text in own.items():
@@ -162,6 +178,7 @@ def test_the_files_of_each_release_are_known(release: Path) -> None:
 
 
 @pytest.mark.costly
+@long_for_middle_releases
 def test_git_ignores_its_secrets_from_the_first_command_on(workspace: Path) -> None:
     assert run(PROGRAM, "images", "list", cwd=workspace).code == 0
     git = need("git", "git")
@@ -172,6 +189,7 @@ def test_git_ignores_its_secrets_from_the_first_command_on(workspace: Path) -> N
 
 
 @pytest.mark.costly
+@long_for_middle_releases
 def test_a_missing_inventory_of_another_workspace_is_not_replaced_by_the_one_here(
     release: Path, tmp_path: Path
 ) -> None:

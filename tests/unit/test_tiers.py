@@ -41,6 +41,11 @@ PROMISES = (
     "tests/lab/test_round_trips.py::test_a_run_logs_in_once_and_asks_at_most_three_times_if_nothing_changes",
 )
 """The tests that the README means if it cites a file of tests on hosts."""
+FILE_PROMISES = (
+    "tests/unit/test_releases.py::test_all_that_its_commands_have_reported_is_read",
+    "tests/unit/test_releases.py::test_its_inventory_images_and_backups_are_read_without_a_warning",
+)
+"""The tests that the README means if it cites a file of which CI leaves out some cases."""
 MEASUREMENTS = {"tests/kubernetes/test_incidents.py"}
 """The files that the README cites as the method of a figure, and not for a promise. `make faults` runs them."""
 CITED = set(re.findall(r"\]\((tests/\S+?\.py)\)", (ROOT / "README.md").read_text(encoding="utf-8")))
@@ -108,4 +113,11 @@ def test_ci_runs_the_tests_of_the_promises_and_these_except_the_recovery() -> No
 @pytest.mark.parametrize("file", sorted(CITED - MEASUREMENTS))
 def test_a_file_that_the_readme_cites_has_a_promise_or_runs_whole(file: str) -> None:
     runs_whole = file in tiers.FILES.seconds and "mark.long" not in (ROOT / file).read_text(encoding="utf-8")
-    assert runs_whole or any(test.startswith(f"{file}::") for test in PROMISES)
+    assert runs_whole or any(test.startswith(f"{file}::") for test in (*PROMISES, *FILE_PROMISES))
+
+
+@pytest.mark.costly
+def test_ci_leaves_out_no_case_of_a_promise_in_a_file() -> None:
+    assert {test.partition("::")[0] for test in FILE_PROMISES} <= tiers.FILES.seconds.keys()
+    collected = pytest_output("--collect-only", "-m", "not long", *FILE_PROMISES)
+    assert not [line for line in collected if "deselected" in line]

@@ -1,4 +1,4 @@
-"""Whatever the reference of 0.3.0 lists still exists, or has its upgrade step in the changelog.
+"""Whatever the reference of 0.4.0 lists still exists, or has its upgrade step in the changelog.
 
 test_pages.py shows that the reference lists what the code has. `python -m tests.unit.reference.test_promise` prints the
 list in the form in which it is stored.
@@ -43,7 +43,7 @@ def listed():
 def test_what_the_reference_listed_exists_or_has_its_upgrade_step():
     promised = json.loads((PROMISED / "reference.json").read_text(encoding="utf-8"))
     today = listed()
-    later_releases, heading, _ = (ROOT / "CHANGELOG.md").read_text(encoding="utf-8").partition("\n## 0.3.0")
+    later_releases, heading, _ = (ROOT / "CHANGELOG.md").read_text(encoding="utf-8").partition("\n## 0.4.0")
     assert heading
     gone = [(place, name) for place, names in promised.items() for name in names if name not in today.get(place, ())]
     assert [(place, name) for place, name in gone if f"`{name}`" not in later_releases] == []
