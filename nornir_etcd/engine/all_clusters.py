@@ -27,11 +27,11 @@ from nornir_etcd.engine.fleet import (
 )
 from nornir_etcd.engine.interruption import Interruption, interruptible, raise_if_requested
 from nornir_etcd.engine.inventory import check_selection, clusters_in, host_names, whole_inventory
-from nornir_etcd.engine.isolation import is_within_dry_run
 from nornir_etcd.engine.machines import shared_machines
 from nornir_etcd.engine.mistakes import check_access, common_refusal
 from nornir_etcd.engine.notebook import with_user
 from nornir_etcd.engine.options import FleetOptions, RunOptions
+from nornir_etcd.engine.restraint import begin_command, is_within_dry_run
 from nornir_etcd.engine.review import reports_if_different
 from nornir_etcd.engine.workers import ProcessWorkers
 from nornir_etcd.exceptions import InventoryError
@@ -61,6 +61,7 @@ def run_clusters(command: Command, nr: Nornir, options: RunOptions) -> Report:
             nothing was changed.
         RunInterrupted: the program was asked to stop during the run.
     """
+    begin_command()
     options = options.with_arguments(command.implies)
     with interruptible() as interruption, with_user(nr, options) as (shown, asking):
         report = _run_clusters(command, shown, asking, interruption)
@@ -79,7 +80,7 @@ def _run_clusters(command: Command, nr: Nornir, options: RunOptions, interruptio
     every_member = (name for name in nr.inventory.hosts if name in members)
     hosts = host_names(every_member if options.hosts is None else options.hosts)
     check_selection(inventory, hosts)
-    dry_run = bool(nr.data.dry_run or is_within_dry_run()) if options.dry_run is None else options.dry_run
+    dry_run = is_within_dry_run() or bool(nr.data.dry_run if options.dry_run is None else options.dry_run)
     # A progress display is a Nornir processor. It also needs the events, because tasks do not show a plan's steps.
     listeners = (getattr(processor, "show_event", None) for processor in nr.processors)
     options = options._replace(events=broadcast_to(options.events, *listeners))

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from contextvars import ContextVar
 from copy import copy
 
 from nornir.core import Nornir
@@ -12,29 +11,14 @@ from nornir.core.plugins.runners import RunnerPlugin
 from nornir.core.state import GlobalState
 from nornir.core.task import AggregatedResult, Task
 
+from nornir_etcd.engine.restraint import is_within_dry_run as is_within_dry_run  # noqa: PLC0414
+from nornir_etcd.engine.restraint import users_code as users_code  # noqa: PLC0414
 from nornir_etcd.ssh.session import BEGUN_LOGIN, EtcdSsh, keep_session, usable_session
 from nornir_etcd.ssh.session import CONNECTION_NAME as SSH
 from nornir_etcd.util.threads import ThreadPool, in_this_context
 
 MAX_KEPT_SESSIONS = 100
 """The number of hosts up to which a Nornir object keeps their SSH sessions. Each has a thread and a socket."""
-
-_IS_WITHIN_DRY_RUN: ContextVar[bool] = ContextVar("is_within_dry_run", default=False)
-
-
-@contextmanager
-def users_code(*, dry_run: bool) -> Iterator[None]:
-    """Make a dry run cover the commands that a user's function calls by itself, even with another Nornir object."""
-    token = _IS_WITHIN_DRY_RUN.set(dry_run or is_within_dry_run())
-    try:
-        yield
-    finally:
-        _IS_WITHIN_DRY_RUN.reset(token)
-
-
-def is_within_dry_run() -> bool:
-    """Return whether a user's function has made this call during a dry run."""
-    return _IS_WITHIN_DRY_RUN.get()
 
 
 class _ContextRunner:

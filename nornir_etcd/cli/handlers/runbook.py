@@ -17,7 +17,7 @@ from nornir_etcd.cli.progress import ProgressProcessor, ResultProcessor
 from nornir_etcd.cli.run_outputs import RunOutputs
 from nornir_etcd.cli.streams import stdout_error
 from nornir_etcd.engine.interruption import RunInterrupted
-from nornir_etcd.engine.isolation import users_code
+from nornir_etcd.engine.restraint import users_code
 from nornir_etcd.report.advised_commands import with_config
 from nornir_etcd.report.console import print_report
 from nornir_etcd.report.events import broadcast_to

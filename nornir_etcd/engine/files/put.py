@@ -9,7 +9,7 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.hosts.file import content_of, read_destination, replace_file
 from nornir_etcd.engine.files.template import render_template
-from nornir_etcd.engine.isolation import is_within_dry_run
+from nornir_etcd.engine.restraint import is_within_dry_run
 from nornir_etcd.exceptions import CommandFailed, CommandTimeout, ConnectionLost, InventoryError, NornirEtcdError
 from nornir_etcd.plan.file_change import Account, ExpectedFile, parse_mode, plan_file
 from nornir_etcd.ssh.obstacles import write_failure_remedy

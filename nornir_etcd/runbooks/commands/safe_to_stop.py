@@ -19,6 +19,7 @@ from nornir_etcd.apply.locks.holder import Holder, holder_for_this_run
 from nornir_etcd.engine.absence import read_absence
 from nornir_etcd.engine.colocated import ColocatedCluster, ObservedMachine, observe_named_machine
 from nornir_etcd.engine.inventory import clusters_in, host_names, whole_inventory
+from nornir_etcd.engine.restraint import begin_command
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.own_keys import LOCK_KEY
@@ -137,6 +138,7 @@ def release_hold(
 def _observe_machine(
     nr: Nornir, name: str, *, ssh: bool, overrides: Mapping[str, str] | None
 ) -> Iterator[ObservedMachine]:
+    begin_command()
     inventory = whole_inventory(nr)
     clusters, _ = clusters_in(inventory, overrides)
     with observe_named_machine(nr, inventory, clusters, name, ssh=ssh) as machine:
