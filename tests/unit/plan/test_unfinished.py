@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import ExitStack
 from random import Random
 
 import pytest
@@ -18,16 +19,23 @@ from tests.unit.checks.seen import explained, status
 from tests.unit.plan.restores import BACKUP
 from tests.unit.refused import Refused
 from tests.unit.simulation import first_commands as first
-from tests.unit.simulation.walk import COMMANDS, NEW, Walk
+from tests.unit.simulation.harness import NEW
+from tests.unit.simulation.walk import COMMANDS, Walk
 
 ABORT = "`nornir-etcd restore --abort`"
 
 
-def killed(begin, action, count=1, mode="manifest"):
-    """Return a walk whose first command was killed after so many steps of an action."""
-    walk = Walk(3, mode, Random(1))  # noqa: S311 - no secret
-    assert walk.type(begin(walk), last=(action, count)) == "killed"
-    return walk
+@pytest.fixture
+def killed(tmp_path):
+    """A function that returns a walk whose first command was killed after so many steps of an action."""
+    with ExitStack() as stack:
+
+        def kill(begin, action, count=1, mode="manifest"):
+            walk = stack.enter_context(Walk(tmp_path, 3, mode, Random(1)))  # noqa: S311 - no secret
+            assert walk.type(begin(walk), last=(action, count)) == "killed"
+            return walk
+
+        yield kill
 
 
 def state_of(walk):
@@ -58,14 +66,14 @@ def state_of(walk):
     ],
     ids=lambda value: getattr(value, "__name__", value),
 )
-def test_the_only_advice_is_the_command_that_continues_the_work(begin, action, command):
+def test_the_only_advice_is_the_command_that_continues_the_work(killed, begin, action, command):
     walk = killed(begin, action)
     remedy = walk.advice()
     assert remedy.split("`")[1].startswith(f"nornir-etcd {command}")
     assert sum(problem.counts for problem in problems(walk.verify())) <= 1
 
 
-def test_a_command_that_keeps_the_modes_of_the_hosts_names_the_move_to_that_of_the_inventory():
+def test_a_command_that_keeps_the_modes_of_the_hosts_names_the_move_to_that_of_the_inventory(killed):
     walk = killed(first.move, "move-member", mode="systemd")
     unmoved = next(member for member in state_of(walk).members if member.is_moving)
     walk.site.hosts[unmoved.name].write(unmoved.paths.other.moving, "")
@@ -75,32 +83,32 @@ def test_a_command_that_keeps_the_modes_of_the_hosts_names_the_move_to_that_of_t
 
 
 @pytest.mark.parametrize("words", sorted(set(COMMANDS) - {"restore", "restore --abort", "recover", "backup create"}))
-def test_no_other_change_begins_during_a_restore_although_the_old_cluster_still_serves(words):
+def test_no_other_change_begins_during_a_restore_although_the_old_cluster_still_serves(killed, words):
     walk = killed(first.restore, "stop-apiserver")
     assert walk.type(words) == "refused"
     assert walk.refusals == (Refused("restore.interrupted", "example", "`nornir-etcd restore`", ABORT),)
 
 
 @pytest.mark.parametrize("words", ["deploy", "certs rotate-ca"])
-def test_a_command_that_restarts_members_names_the_unfinished_upgrade(words):
+def test_a_command_that_restarts_members_names_the_unfinished_upgrade(killed, words):
     walk = killed(first.named_upgrade, "upgrade-member")
     assert walk.type(words) == "refused"
     assert walk.refusals == (Refused("cluster.unfinished", "example", f"--to {NEW}", "--to 3.5.16-0"),)
 
 
-def test_a_backup_does_not_wait_for_a_restore():
+def test_a_backup_does_not_wait_for_a_restore(killed):
     assert killed(first.restore, "stop-apiserver").type("backup create") == "done"
 
 
 @pytest.mark.parametrize(("begin", "command"), [(first.restore, "restore"), (first.recovery, "recover")])
-def test_a_backup_without_a_quorum_names_the_work_that_has_stopped_the_members(begin, command):
+def test_a_backup_without_a_quorum_names_the_work_that_has_stopped_the_members(killed, begin, command):
     walk = killed(begin, "replace-data")
     assert walk.type("backup create") == "refused"
     assert walk.refusals == (Refused("quorum.none", "example", f"`nornir-etcd {command}`"),)
 
 
 @pytest.mark.parametrize("mode", first.MODES)
-def test_a_restore_is_called_off_until_its_members_start(mode):
+def test_a_restore_is_called_off_until_its_members_start(killed, mode):
     walk = killed(first.restore, "replace-data", 3, mode)
     assert walk.advice() == Mentions(ABORT)
     assert walk.type("restore --abort") == "done"
@@ -109,7 +117,7 @@ def test_a_restore_is_called_off_until_its_members_start(mode):
     assert walk.type("restore --abort") == "done", "there is nothing more to call off"
 
 
-def test_one_started_member_is_enough_to_leave_only_the_way_forward():
+def test_one_started_member_is_enough_to_leave_only_the_way_forward(killed):
     """It has no quorum yet, but a reboot or a colleague may start another one at any moment."""
     walk = killed(first.restore, "start-restored-member")
     assert walk.advice() == Mentions("`nornir-etcd restore`", without=[ABORT])
@@ -117,7 +125,7 @@ def test_one_started_member_is_enough_to_leave_only_the_way_forward():
     assert walk.refusals == (Refused("restore.irreversible", "example", "`nornir-etcd restore`"),)
 
 
-def test_writes_leave_only_the_way_forward_even_if_somebody_has_stopped_the_restored_members():
+def test_writes_leave_only_the_way_forward_even_if_somebody_has_stopped_the_restored_members(killed):
     walk = killed(first.restore, "start-restored-member", 3)
     for host in walk.site.hosts.values():
         host.remove(host.paths.definition)
@@ -128,7 +136,7 @@ def test_writes_leave_only_the_way_forward_even_if_somebody_has_stopped_the_rest
     walk.assert_whole()
 
 
-def test_a_log_that_cannot_be_read_may_have_writes():
+def test_a_log_that_cannot_be_read_may_have_writes(killed):
     walk = killed(first.restore, "replace-data", 3)
     observation = walk.site.observe(walk.cluster.members)
     observation.new_writes["master-1"] = Unknown("no answer")
@@ -136,10 +144,10 @@ def test_a_log_that_cannot_be_read_may_have_writes():
     assert not found.back
 
 
-def test_a_restore_of_other_data_is_called_off_to_the_writes_of_the_first_one():
+def test_a_restore_of_other_data_is_called_off_to_the_writes_of_the_first_one(killed):
     walk = killed(first.restore, "start-restored-member", 3)
     (restored,) = walk.site.serving()
-    walk.save_backup(walk.site.hosts["master-1"].data)
+    walk.save_backup("master-1")
     walk.site.pass_time()
     assert walk.type("restore --backup newest", last=("replace-data", 3)) == "killed"
     assert walk.type("restore --abort") == "done"
@@ -147,7 +155,7 @@ def test_a_restore_of_other_data_is_called_off_to_the_writes_of_the_first_one():
     walk.assert_whole()
 
 
-def test_the_restore_of_a_file_is_continued_and_not_replaced_by_the_newest_backup():
+def test_the_restore_of_a_file_is_continued_and_not_replaced_by_the_newest_backup(killed):
     state = state_of(killed(first.restore, "replace-data"))
     (token,) = state.members[0].data.restored or state.members[0].data.replaced
     newest = BACKUP._replace(sha256="other")
@@ -155,13 +163,13 @@ def test_the_restore_of_a_file_is_continued_and_not_replaced_by_the_newest_backu
     assert data_to_restore(state, newest, is_named=True, chosen="2").token != token
 
 
-def test_a_member_that_loses_restored_data_is_repaired_and_the_others_keep_their_writes():
+def test_a_member_that_loses_restored_data_is_repaired_and_the_others_keep_their_writes(killed):
     walk = killed(first.restore, "start-restored-member", 3)
     host = walk.site.hosts["master-3"]
     host.process = host.data = None
     walk.follow(goes_back=True)
     walk.assert_whole()
-    assert len(walk.rafts) == 1
+    assert len(walk.site.rafts) == 1
 
 
 def test_a_fault_that_has_nothing_to_do_with_the_work_is_still_a_problem_of_its_own():

@@ -4,70 +4,105 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from nornir_etcd.apply.deployment.write import complete_definition
+from nornir_etcd.apply.installed import certificates_for
 from nornir_etcd.deployment.files.pod_edit import edited_manifest
 from nornir_etcd.deployment.modes.static_pod import TRUSTED_CA
 from nornir_etcd.etcd.answers import MemberInfo
+from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.apiserver import expected_flags
-from nornir_etcd.model.ids import cluster_id, member_id
+from nornir_etcd.model.definition import starts_alike
+from nornir_etcd.model.ids import bootstrap_ids, cluster_id, member_id
 from nornir_etcd.model.paths import layout
+from nornir_etcd.model.state import joining_start, quorum_member_list
 from nornir_etcd.plan.apiserver.endpoints import manifest_with_endpoints
+from nornir_etcd.plan.certificates.choice import general_ca
 from nornir_etcd.plan.data.restoration import Restoration
 from tests.unit.builders import digest
 from tests.unit.simulation.hosts import Data, Raft
 
 
-class Failed(Exception):
-    """A step has not come to its proof."""
-
-
 class Work:
-    """One step, with the walk in which it is taken. Its methods have the names of the actions."""
+    """One step, from the `StepWork` that the engine passes. Its methods have the names of the actions."""
 
-    def __init__(self, walk, step, desired):
-        self.walk = walk
-        self.site = walk.site
-        self.step = step
-        self.desired = desired
-        self.host = self.site.hosts[step.host]
-        self.member = desired.cluster.member(step.host)
+    def __init__(self, site, work):
+        self.site = site
+        self.work = work
+        self.step = work.step
+        self.desired = work.desired
+        self.host = site.hosts[work.step.host]
+        self.member = work.cluster.member(work.step.host)
         self.paths = layout(self.member.settings)
 
     def parts(self):
-        return getattr(self, self.step.action.value.replace("-", "_"))() or ()
+        name = self.step.action.value.replace("-", "_")
+        assert hasattr(self, name), f"the action {self.step.action} is not simulated"
+        return getattr(self, name)() or ()
 
     def proof(self):
         """Check that the member answers. Members that start together need each other, so this follows their wave."""
         process = self.host.process
-        if self.step.action.starts and not (process and self.site.voting(process.data.raft)):
-            raise Failed(f"{self.step.id}: the member does not answer")
+        if not process or not self.site.voting(process.data.raft):
+            raise StepFailed("the member does not answer", host=self.step.host)
+        if process.path in self.host.files and not starts_alike(process.text, self.host.text(process.path)):
+            raise StepFailed("the container etcd did not start", host=self.step.host)
+
+    @property
+    def definition(self):
+        return complete_definition(self.work.definition, self.work.member, self.work.cluster)
+
+    @property
+    def store(self):
+        return certificates_for(self.work.member, self.work.cluster, self.work.observation)
 
     @property
     def raft(self):
-        (raft,) = self.site.serving()
-        return raft
+        if not self.site.serving():
+            raise StepFailed("the cluster has no quorum", host=self.step.host)
+        return self.site.serving()[0]
 
     def _nothing(self):
         pass
 
-    await_member = await_restart = compare_data = rehearse_upgrade = rehearse_again = defragment = _nothing
+    await_member = await_restart = compare_data = rehearse_upgrade = rehearse_again = _nothing
+
+    def defragment(self):
+        self.host.data.is_fragmented = False
 
     def _start_service(self):
         if self.paths.definition == self.paths.unit and self.paths.unit in self.host.files:
             self.host.start(self.paths.unit)
 
-    def start_member(self):
+    def _keep_former(self):
+        """Keep the definition for a rollback, unless the member has not come up with it."""
+        host = self.host
+        text = host.text(self.paths.definition)
+        if self.paths.former not in host.files or (host.process and starts_alike(host.process.text, text)):
+            host.write(self.paths.former, text)
+        else:
+            host.write(self.paths.former, host.text(self.paths.former))
+
+    def start_member(self, first_start=None):
         host = self.host
         paths = self.paths
-        definition = self.desired.definitions[self.step.host]
+        definition = complete_definition(self.work.definition, self.work.member, self.work.cluster, first_start)
         if paths.definition in host.files:
             if host.text(paths.definition) == definition and host.process and host.process.text == definition:
                 return
-            host.write(paths.former, host.text(paths.definition))
+            self._keep_former()
         host.write(paths.definition, definition)
         yield
         self._start_service()
 
     upgrade_member = start_restored_member = readdress_member = start_member
+
+    def roll_back_member(self):
+        self.host.write(self.paths.definition, self.host.text(self.paths.former))
+        yield
+        self._start_service()
+
+    def restart_member(self):
+        self.host.start(self.paths.definition)
 
     def finish_upgrade(self):
         self._start_service()
@@ -76,9 +111,9 @@ class Work:
         if self.paths.definition != self.paths.pod or len(self.desired.cluster.members) == 1:
             yield from self.start_member()
             return
-        self.host.write(self.paths.former, self.host.text(self.paths.pod))
+        self._keep_former()
         self.host.remove(self.paths.pod)
-        self.host.write(self.paths.taken_out, self.desired.definitions[self.step.host])
+        self.host.write(self.paths.taken_out, self.definition)
         yield
         self.put_manifest_back()
 
@@ -104,9 +139,9 @@ class Work:
         if paths.definition == paths.pod:
             host.stop(paths.unit)
             yield
-            host.write(paths.pod, self.desired.definitions[self.step.host])
+            host.write(paths.pod, self.definition)
         else:
-            host.write(paths.unit, self.desired.definitions[self.step.host])
+            host.write(paths.unit, self.definition)
             yield
             host.remove(paths.pod)
             yield
@@ -121,27 +156,38 @@ class Work:
 
     def move_leader(self):
         others = [host.process.data.node_id for host in self.site.voting(self.raft) if host is not self.host]
-        self.raft.leader = others[0]
+        if self.raft.leader == self.host.data.node_id:
+            self.raft.leader = others[0]
 
     def make_leader(self):
         self.raft.leader = self.host.data.node_id
 
-    def save_backup(self):
-        self.walk.save_backup(self.host.data)
-
     def pull_image(self):
         self.host.node.images |= {self.member.settings.etcd_image}
+        self.work.outcome.image_digests = frozenset({f"sha256:{self.member.settings.etcd_image}"})
 
     def place_files(self):
-        store = self.walk.controller.store
-        self.host.node.placed = (store.leaves[self.step.host], store.trusted)
+        store = self.store
+        node = self.host.node
+        node.placed = (store.leaves[self.step.host], store.trusted)
+        node.ca = node.ca or general_ca(self.member.settings, store)
+
+    def prepare_member(self):
+        assert not self.host.data, "only an absent or empty directory is prepared"
+        self.place_files()
+        self.host.is_prepared = True
+        members = self.work.cluster.members
+        number, ids = bootstrap_ids(self.work.cluster)
+        infos = {ids[one.name]: MemberInfo(ids[one.name], one.name, (one.peer_url,), (), False) for one in members}
+        self.site.first = self.site.first or Raft(number, infos)
+        self.host.first_data = Data(self.site.first, ids[self.step.host], set())
 
     def place_apiserver_files(self):
-        self.host.node.place_for_apiserver(self.walk.controller.store.apiservers[self.step.host])
+        self.host.node.place_for_apiserver(self.store.apiservers[self.step.host])
 
     def replace_apiserver(self):
         path = self.paths.apiserver_manifest
-        trusted = {TRUSTED_CA: digest(self.walk.controller.store.trusted)}
+        trusted = {TRUSTED_CA: digest(self.store.trusted)}
         text = edited_manifest(self.host.text(path), flags=expected_flags(self.paths), annotations=trusted)
         self.host.write(path, text)
 
@@ -149,6 +195,12 @@ class Work:
         path = self.paths.apiserver_manifest
         urls = [member.client_url for member in self.desired.cluster.members]
         self.host.write(path, manifest_with_endpoints(self.host.text(path), urls))
+
+    def mark_apiserver(self):
+        self.host.write(self.paths.apiserver_mark, "")
+
+    def unmark_apiserver(self):
+        self.host.remove(self.paths.apiserver_mark)
 
     def defragment_offline(self):
         self.host.write(self.paths.defragmenting, "")
@@ -182,7 +234,7 @@ class Work:
             self.host.is_prepared = True
             yield
             self.host.data = Data(self.raft, self._entry().id, set())
-        yield from self.start_member()
+        yield from self.start_member(joining_start(self.member, quorum_member_list(self.work.observation)))
 
     def promote_member(self):
         assert self.host.process, "can only promote a learner member which is in sync with leader"
@@ -212,12 +264,12 @@ class Work:
     def _new_data(self, members, writes):
         ids = {member.name: member_id([member.peer_url], self.token) for member in members}
         infos = {ids[one.name]: MemberInfo(ids[one.name], one.name, (one.peer_url,), (), False) for one in members}
-        raft = self.walk.rafts.setdefault(self.token, Raft(cluster_id(ids.values()), infos))
+        raft = self.site.rafts.setdefault(self.token, Raft(cluster_id(ids.values()), infos))
         self.host.restored = {self.token: Data(raft, ids[self.step.host], set(writes))}
         return raft
 
     def restore_data(self):
-        self._new_data(self.desired.cluster.members, self.walk.backups[self.token.partition("-")[0]][1])
+        self._new_data(self.desired.cluster.members, self.site.backups[self.token.partition("-")[0]])
 
     def rebuild_data(self):
         assert not any(host.process for host in self.site.hosts.values()), "the log may still grow"
@@ -240,7 +292,6 @@ class Work:
     def replace_data(self):
         host = self.host
         assert not self.site.serving(), "the old cluster still acknowledges writes"
-        assert self.walk.is_confirmed, "data is replaced without a confirmation"
         present = host.take_data()
         if host.replaced:
             host.removed += filter(None, [present])

@@ -1,6 +1,6 @@
 """The commands that a walk kills. Each function gives its command something to do, and returns its words."""
 
-from tests.unit.simulation.walk import NEW
+from tests.unit.simulation.harness import NEW
 
 MODES = ("manifest", "systemd")
 
@@ -38,12 +38,13 @@ def recovery(walk):
 
 
 def move(walk):
-    (walk.settings["etcd_deploy_mode"],) = set(MODES) - {walk.settings["etcd_deploy_mode"]}
+    (mode,) = set(MODES) - {walk.settings["etcd_deploy_mode"]}
+    walk.set(etcd_deploy_mode=mode)
     return "deploy"
 
 
 def new_flag(walk):
-    walk.settings["etcd_snapshot_count"] = 20000
+    walk.set(etcd_snapshot_count=20000)
     return "deploy"
 
 
@@ -52,7 +53,7 @@ def rotation(_):
 
 
 def upgrade(walk):
-    walk.settings["etcd_version"] = NEW
+    walk.set(etcd_version=NEW)
     return "upgrade"
 
 
@@ -61,13 +62,15 @@ def named_upgrade(_):
 
 
 def join(walk):
-    walk.size += 1
+    walk.add_host()
     return "members apply"
 
 
 def replacement(walk):
-    walk.absent = (walk.random.randint(1, walk.size),)
-    return join(walk)
+    leaving = f"master-{walk.random.randint(1, walk.size)}"
+    words = join(walk)
+    walk.set(leaving, etcd_member="absent")
+    return words
 
 
 def repair(walk):

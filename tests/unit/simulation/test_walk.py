@@ -6,9 +6,11 @@ Each pair is tried with a drawn size, deploy mode and moment. `make faults` draw
 from __future__ import annotations
 
 import os
+from contextlib import contextmanager
 from functools import cache
 from itertools import product
 from random import Random
+from tempfile import TemporaryDirectory
 from unittest.mock import patch
 
 import pytest
@@ -24,6 +26,7 @@ from tests.unit.simulation.first_commands import (
     repair,
     restore,
 )
+from tests.unit.simulation.harness import SimulationFault
 from tests.unit.simulation.walk import COMMANDS, Walk
 
 SEED = os.environ.get("FAULT_SEED", "1")
@@ -36,10 +39,20 @@ SECOND = (*COMMANDS, "nightly", LOST_QUORUM)
 
 @cache
 def parts_of(first, size, mode):
-    walk = Walk(size, mode, Random(SEED))  # noqa: S311 - no secret
-    assert walk.type(first(walk), MANY_PARTS) == "done", walk.typed
+    with TemporaryDirectory() as folder, Walk(folder, size, mode, Random(SEED)) as walk:  # noqa: S311 - no secret
+        assert walk.type(first(walk), MANY_PARTS) == "done", walk.typed
     assert walk.parts_left < MANY_PARTS
     return MANY_PARTS - walk.parts_left
+
+
+@contextmanager
+def told(walk, parts):
+    """Add to a failure what was typed."""
+    start = f"{walk.size} members, {walk.settings['etcd_deploy_mode']}, {parts} parts:"
+    try:
+        yield
+    except (Exception, SimulationFault) as error:
+        raise AssertionError("\n".join([str(error), start, *walk.typed])) from error
 
 
 def walk_through(first, second, seed):
@@ -47,8 +60,7 @@ def walk_through(first, second, seed):
     size = random.choice((3, 3, 5) if first in NEED_PEERS or second == LOST_QUORUM else (1, 3, 3, 5))
     mode = random.choice(MODES)
     parts = random.randrange(parts_of(first, size, mode))
-    walk = Walk(size, mode, random)
-    try:
+    with TemporaryDirectory() as folder, Walk(folder, size, mode, random) as walk, told(walk, parts):
         walk.type(first(walk), parts)
         had_quorum = bool(walk.site.serving())
         if second == LOST_QUORUM:
@@ -59,9 +71,6 @@ def walk_through(first, second, seed):
         assert end == "done" or second != "backup create" or not had_quorum, "a backup has waited"
         walk.follow(goes_back=random.random() < 0.5)
         walk.assert_whole()
-    except Exception as error:
-        error.args = ("\n".join([str(error), f"{size} members, {mode}, {parts} parts:", *walk.typed]),)
-        raise
 
 
 @pytest.mark.costly

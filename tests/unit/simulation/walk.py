@@ -1,175 +1,71 @@
-"""An operator who types commands on hosts in memory, and follows the advice of `verify` and of refusals.
-
-The planners, the gate, the order of the waves, the rollbacks and the checks are the real ones. Reading the hosts is
-not (`hosts.py`), nor are the tasks (`actions.py`).
-"""
+"""An operator who types commands on hosts in memory, and follows the advice of `verify` and of refusals."""
 
 from __future__ import annotations
 
 import math
 import re
 from collections import Counter
-from contextlib import contextmanager, suppress
-from dataclasses import replace
-from datetime import timedelta
-from functools import cache
-from unittest.mock import patch
+from inspect import signature
 
-from nornir_etcd.apply import gate, waves
-from nornir_etcd.apply.applied import Applied
-from nornir_etcd.apply.steps import ApplyContext, step_report
-from nornir_etcd.apply.stops import run_to_end
-from nornir_etcd.apply.trial_start import first
-from nornir_etcd.checks import KINDS, unfinished
-from nornir_etcd.checks.causes import with_causes
-from nornir_etcd.checks.certificates import authorities
-from nornir_etcd.checks.deployment import drift, process, versions
-from nornir_etcd.checks.facts import ClusterFacts
-from nornir_etcd.checks.members import consensus, data, membership
-from nornir_etcd.checks.nightly import decide_maintenance, reason_not_to_change
-from nornir_etcd.engine.context import never_interrupted
-from nornir_etcd.etcd.answers import MemberInfo
-from nornir_etcd.model.cluster import load_clusters
-from nornir_etcd.model.ids import bootstrap_ids
-from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.state import cluster_state
-from nornir_etcd.plan.data.backup_reason import OwnBackups
-from nornir_etcd.plan.data.disks import Recovery, newest_disk
-from nornir_etcd.plan.data.exchange import in_present_modes
-from nornir_etcd.plan.data.progress import backup_being_restored
-from nornir_etcd.plan.data.restoration import Restoration
-from nornir_etcd.plan.data.restore import data_to_restore
-from nornir_etcd.report.authority import authority_report
-from nornir_etcd.report.events import Announcer
-from nornir_etcd.report.model import ClusterReport, Outcome, Severity, StepStatus
+import nornir_etcd
+from nornir_etcd.checks import unfinished
+from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.report.model import Severity, StepStatus
 from nornir_etcd.report.problems import problems
-from nornir_etcd.settings import HostVariables
-from tests.unit.builders import NOW, Node, World, full_store, template_of
-from tests.unit.commands import command_of, desired_by, plan_of
 from tests.unit.deployment.files.pod_samples import KUBEADM
-from tests.unit.in_one_part import in_one_part
-from tests.unit.plan.restores import BACKUP, MANIFEST
-from tests.unit.rendered import render
-from tests.unit.simulation.actions import Failed, Work
-from tests.unit.simulation.hosts import Data, Host, Raft, Site
+from tests.unit.simulation.harness import Harness, Killed
 
-OLD = "3.5.16-0"
-NEW = "3.5.30-0"
-SETTINGS = {"etcd_ca": "dedicated", "etcd_user": "root", "etcd_version": OLD}
 COMMANDS = {
-    "restore": command_of("restore"),
-    "restore --abort": command_of("restore", abort=True),
-    "recover": command_of("recover"),
-    "deploy": command_of("deploy"),
-    "members apply": command_of("members_apply"),
-    "upgrade": command_of("upgrade"),
-    "maintain": command_of("maintain", accept_restart=True),
-    "certs renew": command_of("certs_renew", force=True),
-    "certs rotate-ca": command_of("certs_rotate_ca", clients_trust_new=True, clients_use_new=True),
-    "apiservers": command_of("apiservers"),
-    "move-leader": command_of("move_leader"),
-    "backup create": command_of("backup"),
+    "restore": ("restore", {}),
+    "restore --abort": ("restore", {"abort": True}),
+    "recover": ("recover", {}),
+    "deploy": ("deploy", {}),
+    "members apply": ("members_apply", {}),
+    "upgrade": ("upgrade", {}),
+    "maintain": ("maintain", {}),
+    "certs renew": ("certs_renew", {"force": True}),
+    "certs rotate-ca": ("certs_rotate_ca", {"clients_trust_new": True, "clients_use_new": True}),
+    "apiservers": ("apiservers", {}),
+    "move-leader": ("move_leader", {}),
+    "backup create": ("backup", {}),
 }
-CHECKS = (
-    unfinished.check,
-    process.check,
-    drift.check,
-    data.check,
-    membership.check,
-    consensus.clusters,
-    consensus.check,
-    versions.check,
-    authorities.check,
-)
-UNSIMULATED = frozenset(
-    {"member.round_trip", "member.elections", "member.probes", "member.lag", "file.mode", "cluster.size"}
-)
-"""The hosts have no metrics, and their files no modes. A join leaves an even number of members."""
+"""The function and the arguments for the words of each command."""
+_VARIANTS = {"nightly": ("nightly", {}), "restore --backup newest": ("restore", {"backup": "newest"})}
+CONFIRMATIONS = ("accept_downtime", "accept_no_margin", "accept_restart", "repair")
+UNRELATED = ("cluster.size", "ca.shared")
+"""The checks whose advice a walk ignores: a join leaves an even number of members, and a rotation must stay due."""
 MAX_REMEDIES = 6
-MAX_ROUNDS = 100
 
 
-class Killed(Exception):
-    """The controller was ended."""
+class Walk(Harness):
+    """A healthy cluster with a backup, and what is typed on it."""
 
-
-@cache
-def inventory(size, absent, settings):
-    def variables(number):
-        own = {"etcd_member": "absent"} if number in absent else {}
-        return HostVariables(f"master-{number}", f"192.0.2.{10 + number}", (("group etcd", dict(settings) | own),))
-
-    (cluster,), _ = load_clusters([variables(number) for number in range(1, size + 1)])
-    return cluster
-
-
-_RENDERED = {}
-
-
-def definition_of(member, cluster, trusted, first_start):
-    settings = member.settings
-    key = (member.name, settings.etcd_deploy_mode, settings.etcd_image, settings.etcd_snapshot_count)
-    key += (cluster.initial_cluster, trusted, first_start)
-    if key not in _RENDERED:
-        template = template_of(member)
-        _RENDERED[key] = render(member, cluster, template=template, trusted=trusted, first_start=first_start)
-    return _RENDERED[key]
-
-
-class Walk:
-    """A healthy cluster with API servers and a backup, and what is typed on it."""
-
-    def __init__(self, size, mode, random):
+    def __init__(self, folder, size, mode, random):
+        super().__init__(folder, size, etcd_deploy_mode=mode, etcd_ca="cluster")
         self.random = random
-        self.size = size
-        self.absent = ()
-        self.settings = SETTINGS | {"etcd_deploy_mode": mode}
-        self.controller = World(1, full_store(size + 1, **SETTINGS))
-        self.controller.store = self.controller.store._replace(leaves=dict(self.controller.store.leaves))
-        self.site = Site({member.name: Host(Node(member)) for member in self._inventory(size + 1).members})
-        self.controller.nodes = {name: host.node for name, host in self.site.hosts.items()}
-        self.rafts = {}
-        self.backups = {}
         self.typed = []
         self.parts_left = math.inf
+        self.last = None
+        self.taken = Counter()
         self.is_confirmed = False
         self.refusals = ()
-        self._deploy()
 
-    def _inventory(self, size):
-        return inventory(size, self.absent, tuple(self.settings.items()))
+    def __enter__(self):
+        super().__enter__()
+        self.set(etcd_ca="dedicated")  # So `certs rotate-ca` has something to do.
+        self.save_backup("master-1")
+        self.site.pass_time(3600)
+        return self
 
     @property
-    def cluster(self):
-        return self._inventory(self.size)
-
-    def _deploy(self):
-        cluster = self.cluster
-        store = self.controller.store
-        cluster_id, ids = bootstrap_ids(cluster)
-        raft = Raft(cluster_id, {})
-        for member in cluster.members:
-            host = self.site.hosts[member.name]
-            raft.members[ids[member.name]] = MemberInfo(ids[member.name], member.name, (member.peer_url,), (), False)
-            host.node.placed = (store.leaves[member.name], store.trusted)
-            host.node.images = frozenset({member.settings.etcd_image})
-            host.data = Data(raft, ids[member.name], set())
-            host.write(host.paths.definition, definition_of(member, cluster, store.trusted, None))
-            host.start(host.paths.definition)
-        self.site.pass_time(3600)
-        self.save_backup(self.site.hosts["master-1"].data)
-        self.site.pass_time(3600)
+    def size(self):
+        return len(self.variables)
 
     def start_apiservers(self):
         for member in self.cluster.members[:2]:
             host = self.site.hosts[member.name]
             host.write(host.paths.apiserver_manifest, KUBEADM)
-
-    def save_backup(self, source):
-        created_at = NOW - timedelta(days=2) + timedelta(seconds=len(self.backups))
-        manifest = MANIFEST.model_copy(update={"created_at": created_at})
-        restoration = BACKUP._replace(manifest=manifest, sha256=str(len(self.backups)))
-        self.backups[manifest.backup.id] = (restoration, set(source.writes))
 
     # Typing a command.
 
@@ -184,142 +80,56 @@ class Walk:
         self.is_confirmed = False
         self.refusals = ()
         try:
-            end = self._nightly() if words == "nightly" else self._run(words)
+            end = self._run(words)
         except Killed:
+            self.revive()
             end = "killed"
         self.typed.append(f"{words}: {end} {'; '.join(map(str, self.refusals))}")
         self.site.pass_time(120)
         return end
 
-    def _nightly(self):
-        assert self._run("backup create") == "done" or not self.site.serving(), "a backup has waited"
-        report = self.verify()
-        return self._run("maintain") if decide_maintenance(report, reason_not_to_change(report, [])).runs else "done"
-
     def _run(self, words):
         name, _, version = words.partition(" --to ")
-        command = COMMANDS[name.removesuffix(" --backup newest")]
-        cluster = self.cluster
-        if version:
-            cluster = inventory(self.size, self.absent, tuple((self.settings | {"etcd_version": version}).items()))
-        if command.keeps_modes:
-            cluster, _ = in_present_modes(cluster_state(cluster, self._observe(command, cluster)))
-        chosen = ()
-        with self._patched(command, cluster):
-            for _ in range(MAX_ROUNDS):
-                observation = self._observe(command, cluster)
-                if name == "recover":
-                    observation = replace(observation, disks=self.site.disks(observation.hosts))
-                chosen = self._data_for(name, cluster_state(cluster, observation)) or chosen
-                desired = self._desired(command, cluster, observation).with_inputs(*chosen)
-                desired = desired._replace(accept_downtime=True, names_version=bool(version))
-                planned = plan_of(command, desired, observation, self.controller.store)
-                if planned.refusals:
-                    self.refusals = planned.refusals
-                    return "refused"
-                self.is_confirmed |= any(consent.kind == "restore" for consent in planned.consents)
-                announce = Announcer(None, name, cluster.name)
-                context = ApplyContext(None, desired, announce, lambda: "", never_interrupted)
-                applied = run_to_end(waves.apply_in_turns(context, planned, observation))
-                if applied.failed:
-                    self.refusals = [step.error for step in applied.steps if step.error]
-                    return "failed"
-                if not planned.again:
-                    return "done"
-        raise AssertionError(f"{words} goes in circles: {planned.steps}")
+        function_name, arguments = (COMMANDS | _VARIANTS)[name]
+        function = getattr(nornir_etcd, function_name)
+        answers = dict.fromkeys(CONFIRMATIONS, True) | {"confirm": self._confirm, "to": version or None}
+        answers = {name: answer for name, answer in answers.items() if name in signature(function).parameters}
+        (report,) = function(self.nr, **answers, **arguments).clusters
+        errors = [step.error for step in report.plan if step.status is StepStatus.FAILED]
+        if errors or report.error:
+            self.refusals = errors or [report.error]
+            return "failed"
+        self.refusals = tuple(Refusal(**refusal.model_dump()) for refusal in report.refused)
+        return "refused" if self.refusals else "done"
 
-    def _observe(self, command, cluster):
-        """Read the hosts that `engine.leaving` chooses."""
-        serving = {host.node.name for raft in self.site.serving() for host in self.site.voting(raft)}
-        is_leaving = serving and not serving & {member.name for member in cluster.members}
-        return self.site.observe(cluster.hosts if is_leaving else command.hosts_in(cluster))
+    def _confirm(self, _question):
+        self.is_confirmed = True
+        return self.settings["deploy_name"]
 
-    def _data_for(self, name, state):
-        if name == "recover" and (source := newest_disk(state, Recovery())):
-            return (Restoration("a disk", source.token, 0, ""),)
-        if name == "restore --backup newest":
-            return (data_to_restore(state, self.backups[max(self.backups)][0], is_named=True, chosen="named"),)
-        if name != "restore":
-            return ()
-        found, _ = self.backups.get(backup_being_restored(state), self.backups[max(self.backups)])
-        return (data_to_restore(state, found, is_named=False, chosen=str(len(self.typed))),)
+    def in_order(self, hosts):
+        return self.random.sample(hosts, len(hosts))
 
-    def _desired(self, command, cluster, observation):
-        states = [MemberState.of(member, observation.hosts[member.name]) for member in cluster.members]
-        trusted = self.controller.store.trusted
-        definitions = {
-            state.name: definition_of(member, cluster, trusted, state.kept_first_start)
-            for member, state in zip(cluster.members, states, strict=True)
-        }
-        scope = frozenset(host.name for host in cluster.hosts)
-        return desired_by(command, cluster, definitions, scope, NOW).with_inputs(OwnBackups())
+    def begin_step(self, step):
+        self.continue_step(step)
+        assert self.is_confirmed or step.action is not Action.REPLACE_DATA, "data is replaced without a confirmation"
+        super().begin_step(step)
 
-    @contextmanager
-    def _patched(self, command, cluster):
-        def observe(*_, **__):
-            return self._observe(command, cluster)
-
-        with (
-            patch.object(gate, "observe_for_gate", observe),
-            patch.object(gate, "await_apiservers", observe),
-            patch.object(gate, "try_starts", lambda *_: {}),
-            patch.object(first, "try_starts", lambda *_: {}),
-            patch.object(gate, "run_host_steps", self._on_hosts),
-            patch.object(waves, "run_host_steps", self._on_hosts),
-            patch.object(waves, "run_in_parts", in_one_part(self._on_hosts)),
-            patch.object(waves, "run_controller_step", self._on_controller),
-        ):
-            yield
-
-    def _part(self):
+    def continue_step(self, _step):
         if self.parts_left <= 0:
             raise Killed
         self.parts_left -= 1
 
-    def _on_controller(self, context, step, _, applied: Applied):
-        self._part()
-        if step.action != "fetch-backup":
-            self.controller.cluster = context.cluster
-            self.controller.carry_out_step(step)
-        applied.steps.append(step_report(step, status=StepStatus.DONE))
-
-    def _on_hosts(self, context, wave, _, applied: Applied):
-        if wave[0].action.touches == "controller" and wave[0].action != "save-backup":
-            for step in wave:
-                self._on_controller(context, step, None, applied)
-            return
-        works = [Work(self, step, context.desired) for step in self.random.sample(list(wave), len(wave))]
-        for work in works:
-            self._part()
-            for _ in work.parts():
-                self.site.pass_time()
-                self._part()
-            self.site.pass_time()
-            self.taken[work.step.action] += 1
-            if self.last == (work.step.action, self.taken[work.step.action]):
-                raise Killed
-        for work in works:
-            report = step_report(work.step, status=StepStatus.FAILED, error=f"{work.step.id} has failed")
-            with suppress(Failed):
-                work.proof()
-                report = step_report(work.step, status=StepStatus.DONE)
-            applied.steps.append(report)
+    def end_step(self, step):
+        self.taken[step.action] += 1
+        if self.last == (step.action, self.taken[step.action]):
+            raise Killed
 
     # Following the advice.
 
     def verify(self):
-        cluster = self.cluster
-        store = self.controller.store
-        observation = self._observe(COMMANDS["deploy"], cluster)
-        definitions = self._desired(COMMANDS["deploy"], cluster, observation).definitions
-        authority = authority_report(cluster, store, observation)
-        facts = ClusterFacts(cluster_state(cluster, observation), {}, NOW, definitions, authority, left_out=UNSIMULATED)
-
-        def check(seen):
-            return [finding for checks in CHECKS for finding in checks(seen)]
-
-        findings = unfinished.with_unfinished(with_causes(check(facts), facts, KINDS, check), facts)
-        return ClusterReport(name=cluster.name, outcome=Outcome.CHECKED, members=[], findings=findings)
+        (report,) = nornir_etcd.verify(self.nr, skip=UNRELATED).clusters
+        assert not report.error, report.error
+        return report
 
     def advice(self):
         """Return the remedy of the most urgent problem; empty if there is none."""
@@ -341,17 +151,17 @@ class Walk:
                 return
             self.refusals = ()
             if version := re.search(r"set etcd_version to (\S+) in", remedy):
-                self.settings["etcd_version"] = version[1]
+                self.set(etcd_version=version[1])
                 continue
             commands = re.findall(r"`nornir-etcd ([^`]+)`", remedy)
             assert commands, remedy
             has_way_back = re.search("or call it off|or go back", remedy)
             words = commands[-1] if goes_back and has_way_back else commands[0]
-            restored = len(self.rafts)
+            restored = len(self.site.rafts)
             self.type(
                 re.sub(r" --(hosts \S+|accept-\S+|yes|dry-run)", "", words).replace("members plan", "members apply")
             )
-            assert words != "restore" or len(self.rafts) == restored, "the advice has begun another restore"
+            assert words != "restore" or len(self.site.rafts) == restored, "the advice has begun another restore"
         raise AssertionError("the advice does not end")
 
     def assert_whole(self):
