@@ -253,7 +253,7 @@ class Harness:
 
     def reject(self, name, *texts):
         """Let etcd exit on a host if its definition has one of these texts, such as `NEW`. No text ends that."""
-        self.site.hosts[name].rejected = texts
+        self.site.hosts[name].rejects = lambda definition: any(text in definition for text in texts)
 
     def on(self, what, handler, host=None):
         """Call `handler(host)` when an action with this name begins, or for a shell command that contains this text.

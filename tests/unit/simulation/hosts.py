@@ -7,6 +7,7 @@ cluster that has a quorum. So a write that is acknowledged on renamed data, or b
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from functools import cache
 
@@ -95,7 +96,7 @@ class Host:
     process: Process | None = None
     exited: Process | None = None  # the last etcd, if it has ended by itself
     is_held: bool = False  # No etcd starts.
-    rejected: tuple[str, ...] = ()  # No etcd starts with a definition that contains one of these texts.
+    rejects: Callable[[str], bool] | None = None  # whether etcd exits at once with a definition
     is_hung: bool = False  # The kubelet does nothing.
     is_off: bool = False
     boots: int = 0
@@ -134,7 +135,7 @@ class Host:
         if self.data.raft.leader == self.data.node_id:
             self.data.raft.leader = 0
         assert self.process.release.series >= self.data.raft.speaks, f"{self.node.name}: the release is too old"
-        if any(text in self.process.text for text in self.rejected):
+        if self.rejects and self.rejects(self.process.text):
             self.crash()
 
     def start_as_defined(self):
@@ -274,13 +275,18 @@ class Site:
         rafts = {host.process.data.raft.id: host.process.data.raft for host in self.hosts.values() if host.process}
         return [raft for raft in rafts.values() if self.voting(raft)]
 
+    def down(self):
+        """Return the names of the voters that do not run, or are still starting."""
+        up = {host.process.data.node_id for host in self.running(self.watched) if not host.process.is_starting}
+        voters = (info for info in self.watched.members.values() if not info.is_learner)
+        return frozenset(info.name for info in voters if info.id not in up)
+
     def watch(self):
         """Record which voters are down."""
         if not self.watched:
             return
-        up = {host.process.data.node_id for host in self.running(self.watched) if not host.process.is_starting}
         voters = [info for info in self.watched.members.values() if not info.is_learner]
-        down = frozenset(info.name for info in voters if info.id not in up)
+        down = self.down()
         self.most_down = max(self.most_down, down, key=len)
         self.has_lost_quorum |= len(voters) - len(down) < quorum(len(voters))
 
@@ -352,7 +358,7 @@ class Site:
         status = MemberStatus(raft.id, data.node_id, version, size, 300 * MIB, leader, 2, 9, 9, is_learner, (), 7)
         if host.process.release.series >= DOWNGRADES[0]:
             status = status._replace(storage_version=spoken)
-        served = host.node.placed[0].certificate
+        served = host.node.placed[0].certificate if host.node.placed else SILENT
         endpoint = EndpointObservation(True, True, served, served, status, NO_QUORUM, NO_QUORUM, NO_QUORUM)
         if not leader or is_learner:
             return endpoint

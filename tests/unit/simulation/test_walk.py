@@ -65,10 +65,13 @@ def walk_through(first, second, seed):
         had_quorum = bool(walk.site.serving())
         if second == LOST_QUORUM:
             lose_quorum(walk)
+        backups = len(walk.site.backups)
         end = walk.type(second.removesuffix(" without a quorum"))
         assert end != "failed"
         assert end == "done" or second != "restore", "the last resort was refused"
-        assert end == "done" or second != "backup create" or not had_quorum, "a backup has waited"
+        if had_quorum and second in {"backup create", "nightly"}:
+            assert len(walk.site.backups) > backups, "a backup has waited"
+            assert end == "done" or second == "nightly"
         walk.follow(goes_back=random.random() < 0.5)
         walk.assert_whole()
 

@@ -1,67 +1,41 @@
-"""A cluster as it is, a controller that sees part of it, and runs that go by what it sees.
+"""A cluster as it is, a controller that sees part of it, and real runs that go by what it sees.
 
-The planner, preflight and `apply`, which looks again before it stops a member and puts it back after a failure, are
-the real ones. What needs hosts is not real: looking (`Truth.observe` gives what observe/cluster.py would) and the
-tasks. After every part of a step `Truth.assert_kept` holds the truth against the rule: a run that starts with a healthy
+After every part of a step, `Truth.assert_kept` holds the truth against the rule: a run that starts with a healthy
 cluster takes no second member down, and touches no etcd that others started.
 """
 
 from __future__ import annotations
 
 import math
-from contextlib import contextmanager
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, Literal
-from unittest.mock import patch
+from typing import Literal
 
-import yaml
-
-from nornir_etcd.apply import gate, waves
-from nornir_etcd.apply.applied import Applied
-from nornir_etcd.apply.steps import ApplyContext, step_report
-from nornir_etcd.apply.stops import run_to_end
-from nornir_etcd.checks import preflight
-from nornir_etcd.checks.facts import ClusterFacts
-from nornir_etcd.deployment.runtimes.container import Container
-from nornir_etcd.engine.context import never_interrupted
+import nornir_etcd
 from nornir_etcd.etcd.answers import MemberInfo
-from nornir_etcd.etcd.versions import version_or_none
-from nornir_etcd.model.cluster import quorum
-from nornir_etcd.model.definition import image_of
-from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
-from nornir_etcd.model.paths import layout
-from nornir_etcd.model.state import cluster_state
-from nornir_etcd.report.events import Announcer
-from nornir_etcd.report.model import StepStatus
+from nornir_etcd.model.definition import image_of, starts_alike
+from nornir_etcd.model.observation import EndpointObservation, HostObservation
 from nornir_etcd.unknown import Unknown
-from tests.unit.builders import NOW, SILENT, STARTING, TEMPLATE, World, bring_up, full_store
-from tests.unit.commands import CERTS, DEPLOY, MEMBERS, UPGRADE, command_of, desired_by, plan_of
-from tests.unit.in_one_part import in_one_part
-from tests.unit.rendered import render
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from nornir_etcd.model.cluster import Cluster
-    from nornir_etcd.plan.step import Step
-    from tests.unit.builders import Node
+from tests.unit.builders import SILENT
+from tests.unit.simulation.harness import NEW, Harness, Killed
+from tests.unit.simulation.hosts import NO_ANSWER, NO_SSH, Data, Host
 
 Kind = Literal["ours", "kubeadm", "process", "docker"]
 Change = Literal["release", "member", "text", "touch"]
 """What others do to a cluster that this program manages: they upgrade it, add a member to it, change a manifest only in
 its text, or write the same text again."""
-LATER = "3.5.30-0"
-ROUNDS = 12
-SETTINGS: dict[str, Any] = {"etcd_ca": "dedicated"}
-SECONDS = 5.0  # that a part of a step takes
-CHANGED_WITHIN = 86400.0  # seconds
-CHANGING = ("place-files", "prepare-member", "pull-image", *STARTING)
-"""Steps that change something on a host."""
-STOPPING = ("start-member", "replace-manifest", "upgrade-member", "roll-back-member")
+CALLS = {
+    "deploy": ("deploy", {"accept_no_margin": True}),
+    "set": ("deploy", {"accept_no_margin": True}),
+    "certs": ("certs_renew", {"repair": True}),
+    "force": ("certs_renew", {"repair": True, "force": True}),
+    "rotate": ("certs_rotate_ca", {"clients_trust_new": True, "clients_use_new": True, "force": True}),
+    "upgrade": ("upgrade", {}),
+    "members": ("members_apply", {"accept_no_margin": True, "repair": True}),
+}
+"""The function and the arguments of each command. All is confirmed, so that no missing answer prevents a harm."""
+CGROUPS = {"process": "/system.slice/etcd.service", "docker": f"/docker/{'d' * 64}"}
 TAKING = ("remove-member", "set-data-aside", "clear-member", "update-peer-url", "readdress-member")
 """Steps after which a member is none any more, or has to move: nothing here asks for that."""
-NO_ANSWER = Unknown("no answer within 3 s")
-NO_SSH = Unknown("no SSH session")
 KUBEADM = """\
 kind: Pod
 metadata: {name: etcd, namespace: kube-system}
@@ -99,275 +73,208 @@ class Command:
     others: frozenset[Change] = frozenset()  # what others have changed before it
 
 
-class Killed(Exception):
-    """The controller was ended."""
+def number_of(name):
+    return int(name.rpartition("-")[2])
 
 
-class Truth(World):
+class Truth(Harness):
     """A healthy cluster, whoever started it."""
 
-    def __init__(self, kind: Kind, size: int) -> None:
-        super().__init__(size, full_store(size, **SETTINGS), **SETTINGS)
+    def __init__(self, folder, kind, size):
+        super().__init__(folder, size)
         self.kind = kind
         self.command = Command("deploy")
         self.parts = 0
         self.looks = 0
-        self.died: frozenset[str] = frozenset()
-        self.touched: set[str] = set()  # hosts whose manifest is newer than the container, and yet the same Pod
-        bring_up(self)
-        for node in self.nodes.values():
-            if kind != "ours":
-                node.placed = node.ca = None
-                node.manifest = KUBEADM if kind == "kubeadm" else None
+        self.died = frozenset()
+        self.proven = {}  # the process with which each member has last come up
 
-    def is_one(self, node: Node, numbers: frozenset[int]) -> bool:
-        """Whether a host is among those of some numbers."""
-        return int(node.name.rpartition("-")[2]) in numbers
+    def __enter__(self):
+        super().__enter__()
+        for host in self.hosts.values() if self.kind != "ours" else ():
+            host.is_hung = True  # Whatever has started this etcd does not follow the manifest.
+            host.node.placed = None
+            host.node.ca = None
+            host.remove(host.paths.pod)
+            if self.kind == "kubeadm":
+                host.files[host.paths.pod] = (KUBEADM, host.process.started)
+        self.assert_kept()
+        return self
 
     @property
-    def has_quorum(self) -> bool:
-        """Whether those who run are a quorum, with the members that others have added."""
-        return len(self.running) + len(self.more) >= quorum(self.voters)
+    def hosts(self):
+        """The hosts of the inventory."""
+        return {name: self.site.hosts[name] for name in self.variables}
 
-    def assert_kept(self) -> None:
+    @property
+    def is_whole(self):
+        return all(host.process for host in self.hosts.values())
+
+    def assert_kept(self):
         """Hold the truth against the rule."""
-        down = self.names - self.running - self.died
-        assert len(down) <= 1, f"{sorted(down)} are down together"
-        left = sorted(self.names - self.running)
-        assert self.has_quorum or len(self.nodes) == 1, f"{left} are down together: there is no quorum"
+        down = self.site.down()
+        assert len(down - self.died) <= 1, f"{sorted(down)} are down together"
+        assert not self.has_lost_quorum or len(self.hosts) == 1, f"{sorted(self.most_down)} were down together"
+        for name, host in self.hosts.items():
+            if process := host.process:
+                before = self.proven.get(name, process).release
+                assert process.release >= before, f"{name}: taken back from {before} unasked"
+                self.proven[name] = process
 
-    def observe(self) -> ClusterObservation:
-        """Return what the controller sees."""
-        if self.looks == self.command.dies_at and self.running == self.names:
-            self.die()
+    # What the controller sees.
+
+    def observe(self, members):
+        if self.looks == self.command.dies_at and self.is_whole:
+            self._die()
         self.looks += 1
-        seen = super().observe()
+        members = [replace(member, address=self.hosts[member.name].node.member.address) for member in members]
+        observation = super().observe(members)
+        for name in observation.hosts:
+            host = self._host_as_seen(observation.hosts[name])
+            observation.hosts[name] = host
+            observation.endpoints[name] = self._endpoint_as_seen(host, observation.endpoints[name])
+        return observation
+
+    def _host_as_seen(self, host):
         view = self.command.view
-        for node in self.nodes.values():
-            host = seen.hosts[node.name]
-            endpoint = seen.endpoints[node.name]
-            if self.kind in {"process", "docker"}:
-                cgroup = "/system.slice/etcd.service" if self.kind == "process" else f"/docker/{'d' * 64}"
-                sockets = tuple(one._replace(cgroup=cgroup) for one in self.sockets(node))
-                host = replace(host, containers=(), listeners=sockets)
-            if self.is_one(node, view.busy) and node.up:
-                late = dict.fromkeys(("read_seconds", "members", "alarms"), NO_ANSWER)
-                endpoint = endpoint._replace(**late)  # type: ignore[arg-type]  # by name
-            if self.is_one(node, view.outdated) and not isinstance(endpoint.members, Unknown):
-                past = endpoint.members._replace(members=endpoint.members.members[:-1])
-                endpoint = endpoint._replace(members=past)
-            if node.name in self.touched:
-                path = layout(node.member.settings).definition
-                host.files[path] = host.files[path]._replace(mtime=NOW.timestamp() - node.container_age + 3600.0)  # type: ignore[index]
-            host = replace(host, has_address=not self.is_one(node, view.moved))
-            if self.is_one(node, view.no_ssh):
-                host = HostObservation(node.name, error=NO_SSH)
-            filtered = self.is_one(node, view.refused | view.silent | view.moved)
-            if filtered and not view.direct and (host.error is None or not node.up):  # asked from the host itself
-                endpoint = endpoint._replace(via="ssh")
-            elif filtered:
-                port = SILENT if self.is_one(node, view.silent) else False
-                endpoint = EndpointObservation(port, port, SILENT, SILENT, SILENT, SILENT, SILENT, SILENT)
-                seen_there = host.error is None and node.up
-                endpoint = endpoint._replace(blind=SILENT if port is not False or seen_there else None)
-            seen.hosts[node.name] = host
-            seen.endpoints[node.name] = endpoint
-        return seen
+        if number_of(host.host) in view.no_ssh:
+            return HostObservation(host.host, error=NO_SSH)
+        if cgroup := CGROUPS.get(self.kind):
+            host = replace(host, containers=(), listeners=tuple(one._replace(cgroup=cgroup) for one in host.listeners))
+        return replace(host, has_address=number_of(host.host) not in view.moved)
 
-    def die(self) -> None:
+    def _endpoint_as_seen(self, host, endpoint):
+        view = self.command.view
+        number = number_of(host.host)
+        is_up = bool(self.hosts[host.host].process)
+        if number in view.busy and is_up:
+            endpoint = endpoint._replace(read_seconds=NO_ANSWER, members=NO_ANSWER, alarms=NO_ANSWER)
+        if number in view.outdated and not isinstance(endpoint.members, Unknown):
+            endpoint = endpoint._replace(members=endpoint.members._replace(members=endpoint.members.members[:-1]))
+        if number not in view.refused | view.silent | view.moved:
+            return endpoint
+        if not view.direct and (host.error is None or not is_up):  # It is asked from the host itself.
+            return endpoint._replace(via="ssh")
+        port = SILENT if number in view.silent else False
+        is_blind = port is not False or (host.error is None and is_up)
+        endpoint = EndpointObservation(port, port, SILENT, SILENT, SILENT, SILENT, SILENT, SILENT)
+        return endpoint._replace(blind=SILENT if is_blind else None)
+
+    # What happens beside the runs.
+
+    def _die(self):
         """Let an etcd end by itself. One that was changed shows what becomes of the others, and counts as ours."""
-        for node in self.nodes.values():
-            if self.is_one(node, frozenset({self.command.dying})):
-                node.up = False
-                self.died = frozenset() if node.former_age < CHANGED_WITHIN else frozenset({node.name})
+        name = f"master-{self.command.dying}"
+        if host := self.hosts.get(name):
+            self.died = frozenset() if host.paths.former in host.files else frozenset({name})
+            self.stop(name)
 
-    def _run(self, node: Node) -> None:
-        before = version_or_none(node.version) or ()
-        super()._run(node)
-        assert (version_or_none(node.version) or ()) >= before, f"{node.name}: taken back from {before} unasked"
-
-    def start(self, node: Node) -> None:
-        """Start a member by who runs it: a kubelet, or what others have for it."""
-        self.touched.discard(node.name)
-        if self.kind == "ours":
-            super().start(node)
-        else:
-            node.up = True
-
-    def sockets(self, node: Node) -> Any:
-        """Return the sockets of an etcd that no kubelet has started."""
-        shown = replace(node, manifest="any")
-        return shown.listeners()
-
-    def change(self, what: Change) -> None:
+    def _change(self, what):
         """Let others change a healthy cluster of ours. They do it well: it stays healthy."""
-        if self.kind != "ours" or self.running != self.names:
+        if self.kind != "ours" or not self.is_whole:
             return
         if what == "member":
-            urls = [f"https://192.0.2.99:{port}" for port in (2379, 2380)]
-            self.more = (MemberInfo(99, "added", (urls[1],), (urls[0],), is_learner=False),)
-        for node in self.nodes.values():
-            assert node.manifest is not None
+            self._add_member()
+            return
+        for host in self.hosts.values():
+            text = host.text(host.paths.pod)
             if what == "release":
-                image = image_of(node.manifest)
-                later = f"{image.rpartition(':')[0]}:{LATER}"
-                node.manifest = node.manifest.replace(image, later)
-                node.manifest_age = 3600.0
-                node.images |= {later}  # type: ignore[operator]  # known here
-                self.start(node)
-            elif what in {"text", "touch"}:
-                node.manifest += "# a comment\n" if what == "text" else ""
-                self.touched.add(node.name)
+                later = f"{image_of(text).rpartition(':')[0]}:{NEW}"
+                text = text.replace(image_of(text), later)
+                host.node.images |= {later}
+            elif what == "text":
+                text += "# a comment\n"
+            host.write(host.paths.pod, text)
+            self.site.pass_time()
+            self.site.settle()
+        self.site.pass_time(3600)
 
-    def run(self, command: Command) -> str:
-        """Run a command to its end, or until the controller is killed; return how it ended."""
+    def _add_member(self):
+        model = self.hosts["master-1"]
+        member = replace(model.node.member, name="added", address="192.0.2.99")
+        raft = model.data.raft
+        raft.members[99] = MemberInfo(99, member.name, (member.peer_url,), (member.client_url,), is_learner=False)
+        data = Data(raft, 99, set())
+        process = replace(model.process, data=data)
+        self.site.hosts["added"] = Host(replace(model.node, member=member), data=data, process=process, is_hung=True)
+
+    def _rest(self):
+        """Let the kubelets catch up between two runs: what was written takes effect, on one host after the other.
+
+        An etcd that has ended by itself starts first: nobody is to blame if another kubelet was still to act by then.
+        """
+        for host in self.hosts.values():
+            if host.is_held and self.kind != "ours":
+                host.process = host.exited
+            host.is_held = False
+        self.site.pass_time(30)
+        self.site.settle()
+        self.died = frozenset()
+        for host in self.hosts.values():
+            host.is_hung = self.kind != "ours"
+            self.site.pass_time()
+            self.assert_kept()
+            self.site.settle()
+
+    # The runs.
+
+    def run(self, command):
+        """Run a command to its end, or until the controller is killed. Return how it has ended."""
         self.command = command
         self.parts = 0
         self.looks = 0
         for what in sorted(command.others):
-            self.change(what)
+            self._change(what)
         if command.name == "set":
-            count = 5000 if "snapshot-count=10000" in next(iter(self.expected.values())) else 10000
-            self.want(etcd_snapshot_count=count, **SETTINGS)
+            self.set(etcd_snapshot_count=10000 if self.settings.get("etcd_snapshot_count") == 5000 else 5000)
+        for name, host in self.hosts.items():
+            host.is_hung |= number_of(name) == command.hung
+            is_moved = number_of(name) in command.view.moved
+            if is_moved or self.variables[name]:
+                self.set(name, etcd_address=f"198.51.100.{number_of(name)}" if is_moved else host.node.member.address)
+        function, arguments = CALLS[command.name]
         try:
-            with self.patched():
-                return self._rounds()
+            (report,) = getattr(nornir_etcd, function)(self.nr, **arguments).clusters
         except Killed:
-            return "killed"
-        finally:
-            self.command = Command("deploy")
-            self.rest(command.dying)
+            self.revive()
+            end = "killed"
+        else:
+            assert "internal error" not in report.model_dump_json()
+            end = report.outcome.value
+        self._rest()
+        return end
 
-    def _rounds(self) -> str:
-        described = {
-            "certs": CERTS,
-            "force": command_of("certs_renew", force=True),
-            "rotate": command_of("certs_rotate_ca", clients_trust_new=True, clients_use_new=True, force=True),
-            "upgrade": UPGRADE,
-            "members": MEMBERS,
-        }.get(self.command.name, DEPLOY)
-        applied = Applied()
-        cluster = self.believed()
-        for _ in range(ROUNDS):
-            expected = self.expected
-            if cluster is not self.cluster:
-                trusted = self.store.trusted
-                expected = {
-                    one.name: render(one, cluster, template=TEMPLATE, trusted=trusted) for one in cluster.members
-                }
-            seen = self.observe()
-            desired = desired_by(described, cluster, expected, self.names, NOW)
-            planned = plan_of(described, desired, seen, self.store)
-            faults = preflight.preflight(
-                ClusterFacts(cluster_state(cluster, seen), {}, NOW), preflight.affected_hosts(desired, planned)
-            )
-            if planned.refusals or preflight.preflight_refusals(faults):
-                return "refused"
-            if not planned.steps:
-                return "unchanged" if not applied.steps else "changed"
-            announce = Announcer(None, self.command.name, self.cluster.name)
-            context = ApplyContext(None, desired, announce, lambda: "", never_interrupted)  # type: ignore[arg-type]  # nobody is reached
-            applied.add(run_to_end(waves.apply_in_turns(context, planned, seen)))
-            if applied.failed or not planned.again:
-                break
-        return "failed" if applied.failed else "changed"
+    def begin_step(self, step):
+        action = step.action
+        is_harmless = action.touches in {"controller", "etcd", "membership"} or action.value.startswith("rehearse")
+        assert self.kind == "ours" or is_harmless, f"{step.id} on an etcd that others started"
+        assert action not in TAKING or not self._runs(step), f"{step.id} on a member that runs"
+        self._pass_part()
+        if action.starts:
+            host = self.hosts[step.host]
+            host.rejects = None
+            if number_of(step.host) == self.command.failing:
+                proven = self.proven[step.host].text
+                host.rejects = lambda text: not starts_alike(text, proven)
+        super().begin_step(step)
 
-    def believed(self) -> Cluster:
-        """Return the cluster as the inventory has it."""
-        if not self.command.view.moved:
-            return self.cluster
-        members = (
-            replace(member, address=f"198.51.100.{number}") if number in self.command.view.moved else member
-            for number, member in enumerate(self.cluster.members, 1)
-        )
-        return replace(self.cluster, members=tuple(members))
+    def _runs(self, step):
+        running = (host for host in self.site.hosts.values() if host.process)
+        return any(step.host == host.node.name or step.member_id == host.data.node_id for host in running)
 
-    @contextmanager
-    def patched(self) -> Iterator[None]:
-        """Let `apply` look at this cluster, and carry out its steps here."""
+    def continue_step(self, step):
+        host = self.hosts[step.host]
+        if self.parts >= self.command.killed_after and host.process and host.process.is_starting:
+            # The next run finds a member that has not come up yet. It does when a step waits for it.
+            host.rejects = lambda _: True
+            host.crash()
+        self._pass_part()
 
-        def on_hosts(_: ApplyContext, wave: Sequence[Step], __: object, applied: Applied) -> None:
-            stopped = [step.host for step in wave if step.action in STOPPING and self.nodes[step.host].up]
-            assert len(stopped) <= 1, f"{stopped} are stopped together"  # a wave is carried out side by side
-            applied.steps += [step_report(step, status=self.strike(step)) for step in wave]
+    def end_step(self, _step):
+        self.assert_kept()
 
-        def on_controller(_: ApplyContext, step: Step, __: ClusterObservation, applied: Applied) -> None:
-            self.part()
-            self.carry_out_step(step)
-            applied.steps.append(step_report(step, status=StepStatus.DONE))
-
-        with (
-            patch.object(gate, "observe_for_gate", lambda *_, **__: self.observe()),
-            patch.object(waves, "with_stored_version", lambda _nr, _cluster, seen: seen),
-            patch.object(waves, "run_host_steps", on_hosts),
-            patch.object(waves, "run_in_parts", in_one_part(on_hosts)),
-            patch.object(gate, "run_host_steps", on_hosts),
-            patch.object(waves, "run_controller_step", on_controller),
-        ):
-            yield
-
-    def part(self) -> None:
-        """Let a part of a step pass, unless the controller is killed before it."""
+    def _pass_part(self):
+        self.assert_kept()
         if self.parts >= self.command.killed_after:
             raise Killed
         self.parts += 1
-        for node in self.nodes.values():
-            self.pass_by(node, SECONDS)
-
-    def strike(self, step: Step) -> StepStatus:
-        """Carry out a step on its host, in parts; return what became of it."""
-        node = self.nodes[step.host]
-        assert self.kind == "ours" or step.action not in CHANGING, f"{step.id} on an etcd that others started"
-        assert step.action not in TAKING or not node.up, f"{step.id} on a member that runs"
-        self.part()
-        if step.action not in STARTING:
-            self.carry_out_step(step)
-            return StepStatus.DONE
-        if step.action in {"await-member", "await-restart", "finish-upgrade"}:
-            if not self.is_one(node, frozenset({self.command.hung})):
-                self.settle(seconds=0.0)
-            return StepStatus.DONE if node.up and node.late >= 0 else StepStatus.FAILED
-        if step.action == "roll-back-member":
-            node.manifest = node.former
-            node.manifest_age = 0.0
-            node.late = -1.0
-        else:
-            self.write(node)
-        self.part()
-        if self.is_one(node, frozenset({self.command.hung})):
-            return StepStatus.FAILED
-        self.act(node)
-        return StepStatus.DONE if node.up else StepStatus.FAILED
-
-    def act(self, node: Node) -> None:
-        """Let a kubelet replace the container if the manifest is another Pod."""
-        if node.up and yaml.safe_load(node.manifest or "") == yaml.safe_load(node.proven or ""):
-            node.late = 0.0
-            self.touched.add(node.name)
-            return
-        node.up = False
-        self.assert_kept()
-        self.part()
-        self.crash(node)
-        if not self.is_one(node, frozenset({self.command.failing})) or node.manifest == node.proven:
-            self.start(node)
-        self.assert_kept()
-
-    def rest(self, died: int) -> None:
-        """Let the kubelets catch up between two runs: what was written takes effect, on one host after the other.
-
-        Args:
-            died: the number of a host whose etcd has ended by itself. It starts again first: nobody is to blame where
-                it ended while the kubelet of another host was still to act.
-        """
-        for node in self.nodes.values():
-            self.pass_by(node, 30.0)
-            if not node.up and node.late >= 0 and self.is_one(node, frozenset({died})):
-                self.start(node)
-        self.died = frozenset()
-        for node in self.nodes.values():
-            if node.late < 0:
-                self.act(node)
-
-
-__all__ = ["Command", "Container", "Kind", "Truth", "View"]
