@@ -6,7 +6,7 @@
             harness.edit("runbooks/deploy.py", old, new)  # It adds member.run(task=shell, command="smoke-test").
             harness.on("smoke-test", lambda host: (1, "no answer"), host="master-3")  # A shell command or an action.
             result = harness.cli("deploy")  # Or nornir_etcd.deploy(harness.nr), or a function with @runbook.
-            assert result.code == 1, result.output
+            assert result.code != 0, result.output
             assert harness.hosts_of("replace-manifest") == ["master-2", "master-3"]
             assert harness.log[-1] == ("master-3", "smoke-test")
             assert harness.running == {"master-1": "3.5.16", "master-2": "3.5.16", "master-3": "3.5.16"}

@@ -128,6 +128,7 @@ class Host:
         self.exited = None
         if self.first_data:
             self.data = self.first_data
+            self.is_prepared = False
             self.first_data = None
         if not self.data or self.data.node_id not in self.data.raft.members:
             return

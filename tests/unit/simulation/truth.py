@@ -233,6 +233,10 @@ class Truth(Harness):
             if is_moved or self.variables[name]:
                 self.set(name, etcd_address=f"198.51.100.{number_of(name)}" if is_moved else host.node.member.address)
         function, arguments = CALLS[command.name]
+        if command.name == "members" and command.view.outdated:
+            # If all lists lack a member, it looks removed, and only the question before its repair protects it. etcd
+            # gives no such list after a linearizable read.
+            arguments = arguments | {"repair": False}
         try:
             (report,) = getattr(nornir_etcd, function)(self.nr, **arguments).clusters
         except Killed:

@@ -9,6 +9,7 @@ from inspect import signature
 
 import nornir_etcd
 from nornir_etcd.checks import unfinished
+from nornir_etcd.checks.data import backups
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.model import Severity, StepStatus
@@ -33,8 +34,11 @@ COMMANDS = {
 """The function and the arguments for the words of each command."""
 _VARIANTS = {"nightly": ("nightly", {}), "restore --backup newest": ("restore", {"backup": "newest"})}
 CONFIRMATIONS = ("accept_downtime", "accept_no_margin", "accept_restart", "repair")
-UNRELATED = ("cluster.size", "ca.shared")
-"""The checks whose advice a walk ignores: a join leaves an even number of members, and a rotation must stay due."""
+UNRELATED = ("cluster.size", "ca.shared", backups.TEST_CODE)
+"""The checks whose advice a walk ignores.
+
+A join leaves an even number of members, a rotation must stay due, and only `nightly` tests a backup.
+"""
 MAX_REMEDIES = 6
 
 
