@@ -22,6 +22,8 @@ from tests.unit.simulation import first_commands as first
 from tests.unit.simulation.harness import NEW
 from tests.unit.simulation.walk import COMMANDS, Walk
 
+pytestmark = pytest.mark.costly
+
 ABORT = "`nornir-etcd restore --abort`"
 
 

@@ -1,6 +1,6 @@
 """Kill command A at some step, run command B, follow the advice: no write is lost that a restore has not given up.
 
-Each pair is tried with a drawn size, deploy mode and moment. `make faults` draws many more.
+Each pair is tried with a drawn size, deploy mode and moment. CI tries some pairs, and `make faults` all, many times.
 """
 
 from __future__ import annotations
@@ -8,7 +8,6 @@ from __future__ import annotations
 import os
 from contextlib import contextmanager
 from functools import cache
-from itertools import product
 from random import Random
 from tempfile import TemporaryDirectory
 from unittest.mock import patch
@@ -76,8 +75,16 @@ def walk_through(first, second, seed):
         walk.assert_whole()
 
 
+def pairs():
+    """Yield all pairs. Those without the mark `long` have each first command twice, and all second commands."""
+    for row, first in enumerate(FIRST):
+        for column, second in enumerate(SECOND):
+            is_quick = (column - row) % (len(SECOND) // 2) == 0
+            yield pytest.param(first, second, marks=() if is_quick else pytest.mark.long)
+
+
 @pytest.mark.costly
-@pytest.mark.parametrize(("first", "second"), [*product(FIRST, SECOND)], ids=lambda it: getattr(it, "__name__", it))
+@pytest.mark.parametrize(("first", "second"), [*pairs()], ids=lambda it: getattr(it, "__name__", it))
 def test_no_write_is_lost_between_two_commands(first, second):
     for number in range(WALKS):
         walk_through(first, second, f"{SEED} {first.__name__} {second} {number}")
