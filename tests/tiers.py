@@ -55,7 +55,7 @@ SECOND_LANE = Budgeted(
 """CI runs these two lists side by side, after the control plane. They use both cores, so a third list saves no time."""
 
 FILES = Budgeted(
-    budget=300,
+    budget=360,
     seconds={
         "tests/contract/ssh/test_host_files.py": 3,
         "tests/contract/ssh/test_push.py": 4,
@@ -68,7 +68,10 @@ FILES = Budgeted(
         "tests/contract/test_restore_data.py": 6,
         "tests/contract/test_yaml_kubectl.py": 2,
         "tests/unit/apply/test_supervise.py": 5,
-        "tests/unit/simulation/test_walk.py": 17,
+        "tests/unit/plan/test_unfinished.py": 20,
+        "tests/unit/simulation/test_harness.py": 12,
+        "tests/unit/simulation/test_simulation.py": 14,
+        "tests/unit/simulation/test_walk.py": 30,
         "tests/unit/test_deploy_modes_only.py": 7,
         "tests/unit/test_imports.py": 10,
         "tests/unit/test_readme.py": 7,
