@@ -44,7 +44,7 @@ def shell(  # noqa: PLR0913 - all but the first two are keywords
     Returns:
         `result` has stdout and stderr as one text, at most the last 64 KiB. `exit_code` is None if the command did not
         run or did not end by itself. If it failed, `exception` is a `CommandFailed`, a `CommandTimeout`, or the
-        `RemoteError` of the connection.
+        `RemoteError` of the connection, and `stdout` has its message with the exit code, which `print_result` shows.
 
     Raises:
         InventoryError: an argument is invalid.
@@ -68,15 +68,22 @@ def shell(  # noqa: PLR0913 - all but the first two are keywords
         may_have_run = isinstance(problem, ConnectionLost | CommandTimeout | CommandFailed)
         if isinstance(problem, ConnectionLost):
             problem.remedy = f"it may still run, for at most {timeout:g} s; check the host before you run it again"
-        return Result(
-            task.host, result="", changed=changes and may_have_run, failed=True, exception=problem, exit_code=None
-        )
+        return _failure(task, problem, "", changed=changes and may_have_run, exit_code=None)
     header, _, tail = completed.stdout.partition(b"\n")
     status, expired, size = map(int, header.split())
     exit_code = None if expired else status
     error = _command_error(task.host.name, exit_code, accept, timeout)
     output = _decode_tail(tail, size)
-    return Result(task.host, result=output, changed=changes, failed=bool(error), exception=error, exit_code=exit_code)
+    if error:
+        return _failure(task, error, output, changed=changes, exit_code=exit_code)
+    return Result(task.host, result=output, changed=changes, exit_code=exit_code)
+
+
+def _failure(task: Task, error: RemoteError, output: str, *, changed: bool, exit_code: int | None) -> Result:
+    """Return a failed result. `print_result` omits `exception` but prints `stdout`, and `result` is only the output."""
+    return Result(
+        task.host, result=output, changed=changed, failed=True, exception=error, exit_code=exit_code, stdout=str(error)
+    )
 
 
 def _check_arguments(command: object, timeout: object, accept: object) -> None:

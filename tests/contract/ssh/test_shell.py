@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from nornir.core import Nornir
 from nornir.core.inventory import Defaults, Groups, Hosts, Inventory
 from nornir.plugins.runners import SerialRunner
+from nornir_utils.plugins.functions import print_result
 
 from nornir_etcd.exceptions import CommandFailed, CommandTimeout, ConnectionLost
 from nornir_etcd.ssh.session import connect
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
+    import pytest
     from conftest import Server
 
 
@@ -41,6 +43,11 @@ def test_a_failure_keeps_the_output_out_of_the_error(sshd: Server) -> None:
     assert (result.failed, result.exit_code, result.result) == (True, 3, "secret\n\ufffd\n")
     assert isinstance(result.exception, CommandFailed)
     assert "secret" not in str(result.exception)
+
+
+def test_print_result_shows_the_exit_code_of_a_failure(sshd: Server, capsys: pytest.CaptureFixture[str]) -> None:
+    print_result(result_of(sshd, "exit 37"))
+    assert "exit code 37" in capsys.readouterr().out
 
 
 def test_long_output_keeps_its_end_and_a_daemon_does_not_delay_it(sshd: Server) -> None:
