@@ -32,9 +32,9 @@ nr = load_workspace()
 nr.run(task=pull_image, cluster=cluster)
 ```
 
-**A task runs no [safety checks](steps.md#the-gate), and takes no lock.** `nr.run` runs it on all hosts at once, so
-`write_manifest` could restart all members together. To keep the quorum, call a [command's function](python.md), or
-name the task in [a runbook](../python/runbooks.md#change-a-command).
+`nr.run` runs a task on all hosts at once, and without the [safety checks](steps.md#the-gate). So a task that would
+disturb a serving member or API server [fails instead](../python/tasks.md#tasks-that-would-disturb-a-member) with
+`StepFailed`. Call a [command's function](python.md), or name the task in [a runbook](../python/runbooks.md).
 """
 COMMON: Final = {
     "task": "Nornir passes it.",

@@ -22,8 +22,6 @@ def replace_manifest(
 ) -> Result:
     """Restart a running member with its expected manifest or unit, and wait until it answers a linearizable read.
 
-    This task does not check whether the member may be stopped: `deploy` checks that before each restart.
-
     Args:
         task: the Nornir task.
         cluster: the host's cluster.

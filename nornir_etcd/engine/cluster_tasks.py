@@ -15,21 +15,24 @@ from nornir_etcd.checks.selection import Selection
 from nornir_etcd.engine.checks_list import added_kinds
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.context import RunContext
+from nornir_etcd.engine.isolation import is_within_dry_run
 from nornir_etcd.engine.one_cluster import run_command
 from nornir_etcd.engine.options import RunOptions
-from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.scope import scope_of
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.model.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.desired import DesiredState
-from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.step import Plan, ordered_waves
 from nornir_etcd.report.model import ClusterReport, Severity
 from nornir_etcd.workspace import templates, workspace_folder
+
+# `verify` imports the checking tasks, and does without the planners.
+lazy from nornir_etcd.engine.preflight import Preflight
+lazy from nornir_etcd.plan.certificates.issue import plan_certificates
+lazy from nornir_etcd.plan.planner import Planner
 
 
 def create_ca(task: Task, cluster: Cluster, *, dry_run: bool | None = None) -> Result:
@@ -43,7 +46,7 @@ def create_ca(task: Task, cluster: Cluster, *, dry_run: bool | None = None) -> R
     Returns:
         changed if a CA was missing.
     """
-    return _carry_out(task, cluster, (Action.MAKE_CA, Action.MAKE_ETCD_CA), dry_run=task.is_dry_run(dry_run))
+    return _carry_out(task, cluster, (Action.MAKE_CA, Action.MAKE_ETCD_CA), dry_run=dry_run)
 
 
 def issue_client(task: Task, cluster: Cluster, *, dry_run: bool | None = None) -> Result:
@@ -57,7 +60,7 @@ def issue_client(task: Task, cluster: Cluster, *, dry_run: bool | None = None) -
     Returns:
         changed if the certificate was due.
     """
-    return _carry_out(task, cluster, (Action.ISSUE_CLIENT,), dry_run=task.is_dry_run(dry_run))
+    return _carry_out(task, cluster, (Action.ISSUE_CLIENT,), dry_run=dry_run)
 
 
 def check_cluster(task: Task, cluster: Cluster) -> Result:
@@ -123,7 +126,7 @@ def check_data(task: Task, cluster: Cluster) -> Result:
     return _check(task, cluster, checks.DATA_CHECKS)
 
 
-def _carry_out(task: Task, cluster: Cluster, actions: tuple[Action, ...], *, dry_run: bool) -> Result:
+def _carry_out(task: Task, cluster: Cluster, actions: tuple[Action, ...], *, dry_run: bool | None) -> Result:
     """Plan the cluster's certificates, and carry out only the steps with these actions."""
     command = Command(
         task.name,
@@ -131,7 +134,7 @@ def _carry_out(task: Task, cluster: Cluster, actions: tuple[Action, ...], *, dry
         preflight=Preflight(access=None, checks=()),
         locks=Locks(etcd=None, respects_hold=False),
     )
-    report = _run_once(task, cluster, command, actions, dry_run=dry_run)
+    report = _run_once(task, cluster, command, actions, dry_run=task.is_dry_run(dry_run) or is_within_dry_run())
     refusals = zip(report.refusals, report.refused, strict=True)
     own = [line.removeprefix(f"{refusal.host}: ") for line, refusal in refusals if refusal.host == task.host.name]
     problem = "; ".join(filter(None, (report.error, *(own or report.refusals), *(step.error for step in report.plan))))

@@ -85,10 +85,15 @@ class RunScope:
 
 
 class RunbookScope(RunScope):
-    """The scope of a runbook's task. The runbook already has the cluster of its own hosts."""
+    """The scope of a runbook's task. The runbook already has the cluster of its own hosts.
 
-    def __init__(self, inventory: Inventory, cluster: Cluster, overrides: Mapping[str, str]) -> None:
+    Attributes:
+        turn_of: the host that the gate has allowed the task to disturb; empty if there is none.
+    """
+
+    def __init__(self, inventory: Inventory, cluster: Cluster, overrides: Mapping[str, str], turn_of: str = "") -> None:
         super().__init__(inventory, overrides)
+        self.turn_of = turn_of
         self._cluster = cluster
 
     def cluster_of(self, name: str) -> Cluster:

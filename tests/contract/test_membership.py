@@ -11,12 +11,20 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from etcd3 import etcdrpc
 
+from nornir_etcd import tasks
+from nornir_etcd.apply.members.change import (
+    add_learner,
+    disarm_corrupt_alarm,
+    promote_member,
+    remove_member,
+    update_peer_url,
+)
+from nornir_etcd.engine.scope import RunbookScope, in_runbook
 from nornir_etcd.etcd.versions import Version, has_feature
 from nornir_etcd.etcd_client import membership_rpc
 from nornir_etcd.etcd_client.errors import UNHEALTHY
 from nornir_etcd.etcd_client.rpc import alarms
 from nornir_etcd.exceptions import EtcdError, EtcdRefused, EtcdTimeout, StepFailed
-from nornir_etcd.tasks import add_learner, disarm_corrupt_alarm, promote_member, remove_member, update_peer_url
 from tests.contract.etcd_cluster import suspend
 from tests.contract.membership_world import (
     TIMEOUT,
@@ -29,11 +37,15 @@ from tests.contract.membership_world import (
 )
 from tests.contract.releases import OWN, RELEASES, version_of
 from tests.mentions import Mentions
+from tests.ports import free_port
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from pathlib import Path
 
+    from nornir.core.task import Result, Task
+
+    from nornir_etcd.model.cluster import Cluster
     from tests.contract.etcd_cluster import EtcdCluster
 
 pytestmark = pytest.mark.contract
@@ -69,6 +81,35 @@ def single(tmp_path: Path) -> Iterator[EtcdCluster]:
     with cluster_of(tmp_path, OWN, 1) as cluster:
         cluster.wait_healthy()
         yield cluster
+
+
+def test_a_users_task_changes_a_learner_but_only_the_voter_whose_turn_it_is(tmp_path: Path) -> None:
+    with cluster_of(tmp_path, OWN, 2) as two:
+        two.wait_healthy()
+        via, other = two.nodes
+        before = listed(two, via)
+        unused = f"https://127.0.0.1:{free_port()}"
+
+        def in_turn(
+            task: Task, cluster: Cluster, public_task: Callable[..., Result], turn_of: str, **arguments: Any
+        ) -> Result:
+            with in_runbook(RunbookScope(task.nornir.inventory, cluster, {}, turn_of)):
+                return public_task(task, cluster, **arguments)
+
+        def change(public_task: Callable[..., Result], turn_of: str = "", **arguments: Any) -> Result:
+            return carried_out(two, via, in_turn, public_task=public_task, turn_of=turn_of, **arguments)
+
+        for turn_of, node in (("", via), ("", other), (via.name, other)):
+            voter = before[node.peer_url].id
+            with pytest.raises(StepFailed, match="members apply"):
+                change(tasks.remove_member, turn_of, member_id=voter)
+            with pytest.raises(StepFailed, match="members apply"):
+                change(tasks.update_peer_url, turn_of, member_id=voter, peer_url=unused)
+        learner = change(tasks.add_learner, peer_url=two.joining().peer_url).result
+        assert change(tasks.remove_member, member_id=learner).changed
+        assert listed(two, via) == before
+        urls = f"{via.peer_url},{unused}"
+        assert change(tasks.update_peer_url, via.name, member_id=before[via.peer_url].id, peer_url=urls).changed
 
 
 def test_a_learner_is_added_once_promoted_when_it_is_in_sync_and_removed(one: EtcdCluster) -> None:

@@ -16,6 +16,8 @@ import pytest
 import yaml
 from nornir import InitNornir
 
+from nornir_etcd import tasks
+from nornir_etcd.apply.apiserver.configure import place_apiserver_files, replace_etcd_servers, write_apiserver_manifest
 from nornir_etcd.deployment.files.pod_edit import edited_manifest
 from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.model import apiserver
@@ -24,7 +26,6 @@ from nornir_etcd.observe.host import observe_host
 from nornir_etcd.pki.authority import make_authority
 from nornir_etcd.pki.leaf import apiserver_request, issue
 from nornir_etcd.signers.store import CertificateStore
-from nornir_etcd.tasks import place_apiserver_files, replace_etcd_servers, write_apiserver_manifest
 from tests.lab.workspace import Workspace
 from tests.mentions import Mentions
 
@@ -230,6 +231,7 @@ def test_an_api_server_gets_our_files_and_a_second_run_changes_nothing(plane: Co
 
     planned = plane.run(write_apiserver_manifest, trust="5eed", dry_run=True)[0]
     assert planned.changed
+    assert "`nornir-etcd certs rotate-ca`" in str(plane.run(tasks.write_apiserver_manifest).exception)
     assert (plane.host(f"cat {MANIFEST}"), plane.container) == (before, former)
 
     written = plane.run(write_apiserver_manifest, trust="5eed")[0]
@@ -321,6 +323,7 @@ def test_its_endpoints_become_the_members_and_a_second_run_changes_nothing(plane
 
     planned = plane.run(replace_etcd_servers, dry_run=True)[0]
     assert (planned.failed, planned.changed) == (False, True), planned.exception
+    assert "`nornir-etcd apiservers`" in str(plane.run(tasks.replace_etcd_servers).exception)
     assert (plane.host(f"cat {MANIFEST}"), plane.container) == (before, former)
 
     written = plane.run(replace_etcd_servers)[0]

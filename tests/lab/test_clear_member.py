@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from nornir import InitNornir
 
+from nornir_etcd.apply.members.clear import clear_member
 from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.exceptions import StepFailed
-from nornir_etcd.tasks import clear_member
 from tests.lab.workspace import MANIFEST, Workspace
 from tests.mentions import Mentions
 

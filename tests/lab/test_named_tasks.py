@@ -12,6 +12,8 @@ import pytest
 
 import nornir_etcd
 from nornir_etcd import tasks
+from nornir_etcd.apply.locks.cluster import cluster_locks
+from nornir_etcd.plan.desired import Renewal
 from nornir_etcd.workspace import create_workspace
 from tests.faults.faults import NODES
 from tests.faults.images import forget_images
@@ -30,6 +32,7 @@ pytestmark = pytest.mark.lab
 
 SETTINGS = ONE_LEADER | WAIVED | {"etcd_ca": "intermediate"}
 RESTART = ("--set", "etcd_snapshot_count=20000")
+OTHER_COUNT = {"etcd_snapshot_count": "20000"}
 TURN = "        member.apply(move_leader)\n        member.apply(replace_manifest)\n"
 
 
@@ -207,22 +210,98 @@ def test_clean_up_that_the_gate_refuses_still_runs_and_no_further_turn_does(runn
     assert running.lab.run("node-3", "crictl ps -q --name '^etcd$' --state Running").stdout.strip() == before
 
 
-def test_the_named_tasks_also_work_alone(running, monkeypatch):
+@pytest.fixture
+def plain(running, monkeypatch):
+    """Runs a task with plain `nr.run`, on a cluster with these settings."""
     monkeypatch.chdir(running.directory)
     nr = running.nornir()
-    first = nr.filter(name="node-1")
-    (cluster,), _ = nornir_etcd.clusters_in(nr.inventory, {"etcd_snapshot_count": "20000"})
+
+    def run(task, settings=None, hosts=NODES, **arguments):
+        (cluster,), _ = nornir_etcd.clusters_in(nr.inventory, settings)
+        chosen = nr.filter(filter_func=lambda host: host.name in hosts)
+        return chosen.run(task=task, cluster=cluster, on_failed=True, **arguments)
+
+    yield run
+    nr.close_connections(on_failed=True)
+
+
+def errors(results):
+    return [str(results[node].exception) for node in sorted(results)]
+
+
+def test_under_plain_nornir_no_task_disturbs_a_serving_member(running, plain):
+    assert not plain(tasks.rehearse_upgrade, hosts=["node-1"]).failed
+    before = running.containers(), [running.fingerprint(node) for node in NODES]
+    assert all(results.changed for results in plain(tasks.replace_manifest, OTHER_COUNT, dry_run=True).values())
+    for task, command in {
+        tasks.write_manifest: "deploy",
+        tasks.replace_manifest: "deploy",
+        tasks.upgrade_member: "upgrade",
+        tasks.enable_downgrade: "upgrade",
+        tasks.clear_member: "members apply",
+        tasks.move_leader: "move-leader",
+    }.items():
+        refused = plain(task, OTHER_COUNT)
+        assert errors(refused) == [Mentions(node, task.__name__, f"`nornir-etcd {command}", lines=1) for node in NODES]
+        assert not any(results.changed for results in refused.values())
+    unchanged = plain(tasks.replace_manifest)
+    assert [(results.failed, results.changed) for results in unchanged.values()] == [(False, False)] * 3
+    assert (running.containers(), [running.fingerprint(node) for node in NODES]) == before
+
+
+def test_under_plain_nornir_a_member_that_is_down_is_started_unless_its_host_is_locked(running, plain):
+    running.lab.run("node-1", f"rm {MANIFEST}")
+    running.await_stop("node-1")
+    before = running.containers()
+    nr = running.nornir()
+    (cluster,), _ = nornir_etcd.clusters_in(nr.inventory)
+    with cluster_locks(nr, cluster, runbook="maintain", etcd=False):
+        assert errors(plain(tasks.write_manifest, hosts=["node-1"])) == [Mentions("node-1", "locked", "maintain")]
+    nr.close_connections()
+    assert running.containers() == before
+
+    assert sorted(plain(tasks.replace_manifest, OTHER_COUNT).failed_hosts) == ["node-2", "node-3"]
+    assert [node for node, container in running.containers().items() if container != before[node]] == ["node-1"]
+    checked = plain(tasks.check_deployment, OTHER_COUNT)
+    assert [node for node in NODES if "manifest.drift" in checked[node].result] == ["node-2", "node-3"]
+
+
+def test_under_plain_nornir_a_certificate_may_gain_a_name_but_not_lose_one(running, plain):
+    for settings, is_refused in (({"etcd_extra_sans": "[etcd.example.org]"}, False), ({}, True)):
+        before = running.fingerprint("node-1")
+        assert plain(tasks.issue_certificate, settings, renewal=Renewal(force=True))["node-1"].changed
+        placed = plain(tasks.place_files, settings)
+        assert errors(placed) == [Mentions(node, "`nornir-etcd certs`") if is_refused else "None" for node in NODES]
+        assert (running.fingerprint("node-1") == before) is is_refused
+
+
+def test_in_a_runbook_a_task_only_restarts_the_member_whose_turn_it_is(running, plain):
+    nr = running.nornir()
+    (cluster,), _ = nornir_etcd.clusters_in(nr.inventory, OTHER_COUNT)
+
+    def restart(task):
+        task.run(task=tasks.replace_manifest, cluster=cluster)
+
+    @nornir_etcd.runbook
+    def together(run):
+        run.on_all_hosts(task=restart)
+
+    @nornir_etcd.runbook
+    def in_turns(run):
+        for member in run.one_at_a_time():
+            member.run(task=restart)
+
     before = running.containers()
     try:
-        assert not first.run(task=tasks.rehearse_upgrade, cluster=cluster).failed
-        assert first.run(task=tasks.replace_manifest, cluster=cluster, dry_run=True)["node-1"].changed
+        assert [step.error for step in together(nr).plan] == [Mentions(node, "`nornir-etcd deploy`") for node in NODES]
         assert running.containers() == before
-        assert not first.run(task=tasks.replace_manifest, cluster=cluster).failed
-        assert [node for node, container in running.containers().items() if container != before[node]] == ["node-1"]
-        checked = nr.run(task=tasks.check_deployment, cluster=cluster)
+        assert [step.error for step in in_turns(nr, hosts=["node-1"]).plan if step.error] == []
     finally:
         nr.close_connections(on_failed=True)
-    assert [node for node in NODES if "manifest.drift" in checked[node].result] == ["node-2", "node-3"]
+    after = running.containers()
+    assert [node for node in NODES if after[node] != before[node]] == ["node-1"]
+    assert errors(plain(tasks.roll_back_member, hosts=["node-1"])) == [Mentions("node-1", "`nornir-etcd deploy`")]
+    assert running.containers() == after
 
 
 def test_members_apply_runs_its_changed_file(running):

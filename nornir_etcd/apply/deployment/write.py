@@ -47,8 +47,6 @@ def write_manifest(  # noqa: PLR0913 - all but two are optional
     only: the last one that the member ran with as `etcd.yaml.former`, for a rollback, and others with a timestamp after
     that name.
 
-    This task does not check whether the member may be stopped: `deploy` checks that before each restart.
-
     Args:
         task: the Nornir task.
         cluster: the host's cluster.

@@ -82,7 +82,7 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
     If another tool built the cluster, the manifest is kept as `etcd.yaml.former`, and keys with their certificates in
     `FOLDER.removed-20260102T030405Z`, which only root may enter.
 
-    This task does not check whether the member may be removed, or whether it has left the member list.
+    This task does not check whether the member has left the member list.
 
     Args:
         task: the Nornir task.

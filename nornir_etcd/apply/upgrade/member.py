@@ -37,8 +37,6 @@ def upgrade_member(
 ) -> Result:
     """Write the manifest of the expected version, keep the previous one, and wait until the member runs the new one.
 
-    This task does not check whether the member may be stopped: `upgrade` checks that before each restart.
-
     Args:
         task: the Nornir task.
         cluster: the host's cluster.

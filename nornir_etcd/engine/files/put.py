@@ -9,6 +9,7 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.hosts.file import content_of, read_destination, replace_file
 from nornir_etcd.engine.files.template import render_template
+from nornir_etcd.engine.log import hide_arguments
 from nornir_etcd.engine.restraint import is_within_dry_run
 from nornir_etcd.exceptions import CommandFailed, CommandTimeout, ConnectionLost, InventoryError, NornirEtcdError
 from nornir_etcd.plan.file_change import Account, ExpectedFile, parse_mode, plan_file
@@ -67,6 +68,10 @@ def put_file(  # noqa: PLR0913 - all but the first two are keywords
         return _put(task, expected, source, dry_run=task.is_dry_run(dry_run) or is_within_dry_run())
     except NornirEtcdError as error:  # If it were raised, Nornir would put a traceback into the result.
         return _failure(task, error)
+
+
+# `nr.run` logs the arguments before it calls a task, so the task itself would be too late to prevent that.
+hide_arguments(put_file)
 
 
 def _put(task: Task, expected: ExpectedFile, source: bytes | Path, *, dry_run: bool) -> Result:
