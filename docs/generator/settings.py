@@ -22,7 +22,7 @@ from nornir_etcd.lab import archives, debian
 from nornir_etcd.lab.kubernetes import programs
 from nornir_etcd.model.cluster import CLUSTER_WIDE_VARIABLES
 from nornir_etcd.settings import HostVariables, Settings, addresses, backups, load_settings, values, waivers
-from nornir_etcd.settings.load import RENAMED_VARIABLES, WORKSPACE
+from nornir_etcd.settings.load import MEMBER_GROUP, RENAMED_VARIABLES, WORKSPACE
 
 INTRODUCTION: Final = """
 # Settings
@@ -108,6 +108,8 @@ OTHER_VARIABLES: Final = {
     "site": "The site of a cluster, from its first host. With `--dask`, the cluster runs on a worker that has the "
     "resource `site-NAME`. For a site from NetBox, its `slug` is used. See [workers](../how-to/workers.md).",
     "inventory_hostname": "The name of the host, as in Ansible. It is set for you, for use in other values.",
+    MEMBER_GROUP: "The group whose hosts are members. Default: `etcd`. It is only read from the inventory's defaults. "
+    "See [plugins](../python/plugins.md#use-your-own-group).",
     WORKSPACE: "The folder of the workspace. `load_workspace` sets it in the inventory's defaults.",
     **{name: f"The earlier name of `{today}`. It still works." for name, today in RENAMED_VARIABLES.items()},
 }

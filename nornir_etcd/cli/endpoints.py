@@ -13,7 +13,8 @@ from nornir.core.plugins.connections import ConnectionPluginRegister
 from nornir.core.state import GlobalState
 from nornir.plugins.runners import ThreadedRunner
 
-from nornir_etcd.engine.inventory import GROUP, EndpointInventory
+from nornir_etcd.engine.groups import DEFAULT_GROUP
+from nornir_etcd.engine.inventory import EndpointInventory
 from nornir_etcd.etcd.transport import is_plain
 from nornir_etcd.etcd.urls import CLIENT_PORT, url_host
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME, FILES_REMEDY, channel_credentials, load_pem_file
@@ -48,7 +49,7 @@ def nornir_for(
     texts: dict[tuple[str, int], str] = {}
     if problems := [*_endpoint_problems(endpoints, texts), *_file_problems(files, endpoints)]:
         raise InventoryError(*problems)
-    group = Group(GROUP)
+    group = Group(DEFAULT_GROUP)
     hosts = Hosts()
     for (address, port), text in texts.items():
         host_name = f"{url_host(address)}:{port}"
@@ -60,7 +61,7 @@ def nornir_for(
             connection_options={CONNECTION_NAME: ConnectionOptions(extras={**files, "port": port})},
             defaults=Defaults(),
         )
-    inventory = EndpointInventory(hosts, Groups({GROUP: group}), Defaults())
+    inventory = EndpointInventory(hosts, Groups({DEFAULT_GROUP: group}), Defaults())
     ConnectionPluginRegister.auto_register()
     # InitNornir would do the same, but would also create a log file in the working directory.
     runner = ThreadedRunner(num_workers=len(hosts))

@@ -1,4 +1,4 @@
-"""Limits the nesting of an inventory's groups, whichever plugin has loaded the inventory.
+"""Finds the group of the members, and limits the nesting of groups, whichever plugin has loaded the inventory.
 
 To look up a host's variable, Nornir recursively follows every path through the host's groups. A cycle or a long chain
 exhausts the stack. If each group has two parents, the number of paths doubles with every level.
@@ -7,16 +7,52 @@ exhausts the stack. If each group has two parents, the number of paths doubles w
 from collections.abc import Mapping, Sequence
 from graphlib import CycleError, TopologicalSorter
 
-from nornir.core.inventory import Inventory
+from nornir.core.inventory import Host, Inventory
 
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.settings.problems import shown_name
+from nornir_etcd.settings.load import MEMBER_GROUP
+from nornir_etcd.settings.problems import short_repr, shown_name
 
+DEFAULT_GROUP = "etcd"
+"""The group of the members, unless the inventory names another one."""
 MAX_GROUP_DEPTH = 100
 """Maximum depth to which groups may be nested."""
 MAX_PATHS = 2000
 """Maximum number of groups from which a host or a group inherits. A group counts once for each path to it."""
 _MAX_SHOWN_NAMES = 10
+
+
+def member_group(inventory: Inventory) -> str:
+    """Return the name of the group whose hosts are members.
+
+    Raises:
+        InventoryError: the inventory's defaults have something else than a name.
+    """
+    variables: object = inventory.defaults.data
+    name = variables.get(MEMBER_GROUP, DEFAULT_GROUP) if isinstance(variables, Mapping) else DEFAULT_GROUP
+    if not isinstance(name, str) or not name:
+        raise InventoryError(f"defaults: {MEMBER_GROUP}: expected the name of a group, found {short_repr(name)}")
+    return name
+
+
+def member_hosts(inventory: Inventory) -> dict[str, Host]:
+    """Return the hosts in the group of the members, by name."""
+    group = member_group(inventory)
+    return {name: host for name, host in inventory.hosts.items() if host.has_parent_group(group)}
+
+
+def require_members(inventory: Inventory) -> dict[str, Host]:
+    """Like `member_hosts`, for an inventory that no filter has narrowed.
+
+    Raises:
+        InventoryError: the group has no hosts.
+    """
+    if hosts := member_hosts(inventory):
+        return hosts
+    raise InventoryError(
+        f"inventory: the group {shown_name(member_group(inventory))} has no hosts; add the members to it, "
+        f"or set {MEMBER_GROUP} to the name of their group, under `data` in the inventory's defaults"
+    )
 
 
 def check_groups(inventory: Inventory) -> None:

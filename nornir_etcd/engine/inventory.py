@@ -12,18 +12,17 @@ from nornir.init_nornir import load_inventory
 
 from nornir_etcd.backups.local import is_in_workspace
 from nornir_etcd.engine import log
-from nornir_etcd.engine.groups import check_groups
+from nornir_etcd.engine.groups import check_groups, member_group, member_hosts, require_members
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME, load_pem_file
 from nornir_etcd.etcd_client.plugin import layered_variables
 from nornir_etcd.exceptions import InventoryError, PkiError, argument, one_line
 from nornir_etcd.model.cluster import Cluster, endpoint_cluster, load_clusters
 from nornir_etcd.pki.certificate import only_certificates
+from nornir_etcd.settings.problems import shown_name
 from nornir_etcd.signers.private_files import SNAPSHOTS, write_gitignore
 from nornir_etcd.signers.store import store_of
 from nornir_etcd.workspace import workspace_folder
 
-GROUP = "etcd"
-"""Hosts in this group are members."""
 _MAX_SHOWN_NAMES = 30
 
 
@@ -102,7 +101,7 @@ def clusters_in(
         cluster, warnings = endpoint_cluster(hosts, ca, overrides)
         return (cluster,), warnings
     check_groups(inventory)
-    members = [layered_variables(host) for host in inventory.hosts.values() if host.has_parent_group(GROUP)]
+    members = [layered_variables(host) for host in require_members(inventory).values()]
     clusters, warnings = load_clusters(members, overrides or {})
     for cluster in clusters:
         with suppress(PkiError):  # A user without write access can still read the workspace.
@@ -154,15 +153,15 @@ def host_names(hosts: object, name: str = "hosts") -> list[str]:
 
 
 def check_selection(inventory: Inventory, hosts: Collection[str], option: str = "hosts") -> None:
-    """Check that the selection is not empty, and that all selected hosts are in the group `etcd`.
+    """Check that the selection is not empty, and that all selected hosts are in the group of the members.
 
     Raises:
         InventoryError: lists every name that is not a member.
     """
     check_groups(inventory)
-    members = [name for name, host in inventory.hosts.items() if host.has_parent_group(GROUP)]
+    members = list(member_hosts(inventory))
     shown_members = f"{', '.join(members[:_MAX_SHOWN_NAMES])}{', ...' if len(members) > _MAX_SHOWN_NAMES else ''}"
-    group_text = f"in the group {GROUP}; it contains {shown_members}"
+    group_text = f"in the group {shown_name(member_group(inventory))}; it contains {shown_members}"
     names = set(members)
     if unknown := [name for name in hosts if name not in names]:
         raise InventoryError(*(f"{argument(option)}: {name} is not {group_text}" for name in unknown))

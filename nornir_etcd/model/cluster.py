@@ -202,8 +202,6 @@ def load_clusters(
         if len(alike) > 1:
             text = f"differs from {_join_names(alike[:-1])} only in upper and lower case"
             warnings.append(VariableProblem(alike[-1], "name", text))
-    if not hosts:
-        problems.append(VariableProblem("inventory", "", "the group etcd has no hosts"))
     clusters = _group_into_clusters(checked)
     # A host with an invalid deploy_name may belong to any cluster.
     relied_on = {"deploy_name", "etcd_initial_cluster", "etcd_address"}

@@ -17,8 +17,10 @@ from nornir_etcd.settings.layers import DEFAULTS, HostVariables, Variables, inte
 from nornir_etcd.settings.problems import InvalidValue, VariableProblem, problem_lines, short_repr
 
 NAMES = tuple(Settings.model_fields)
-_INVENTORY_ONLY = ("etcd_sudo_password_env",)
-"""Variables that are needed to connect to a host. They are read unchanged from Nornir's host."""
+MEMBER_GROUP = "nornir_etcd_group"
+"""The key in the inventory's defaults that names the group of the members."""
+_INVENTORY_ONLY = ("etcd_sudo_password_env", MEMBER_GROUP)
+"""Variables that are needed to find a member, or to connect to its host. They are read unchanged from Nornir."""
 RENAMED_VARIABLES = {"etcd_snapshot_dir": "etcd_backup_store", "etcd_snapshot_keep": "etcd_backup_keep_last"}
 """Variables that stored inventories may have, and their names today. Such a variable applies if today's is not set."""
 WORKSPACE = "nornir_etcd_workspace"
@@ -87,7 +89,7 @@ def check_hosts(
 
 def _override_problems(hosts: Sequence[HostVariables], overrides: Mapping[str, str]) -> Iterable[VariableProblem]:
     names = {name for host in hosts for _, data in _layers(host) for name in data}
-    names |= {*NAMES, *RENAMED_VARIABLES}
+    names |= {*NAMES, *RENAMED_VARIABLES, *_INVENTORY_ONLY}
     for name in overrides:
         if name not in names or intended_variable(name, NAMES):
             yield VariableProblem(argument("overrides"), name, f"no such variable{nearest_hint(name, NAMES)}")

@@ -12,6 +12,7 @@ from nornir.core.inventory import Host
 from nornir_etcd.cli import last_run, prompts
 from nornir_etcd.cli.options import CommonOptions, source_file, split_pairs
 from nornir_etcd.cli.parameters import declared_options
+from nornir_etcd.engine.groups import member_hosts
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.events import EventFile
 from nornir_etcd.report.model import Report
@@ -94,7 +95,7 @@ def selected_hosts(nr: Nornir, names: list[str], filters: list[str] | None) -> l
         return None
     rules = split_pairs("--filter", filters)
     hosts = nr.inventory.hosts
-    members = [name for name, host in hosts.items() if host.has_parent_group("etcd")]
+    members = member_hosts(nr.inventory)
     return [name for name in names or members if name not in hosts or _matches_filters(hosts[name], rules)]
 
 

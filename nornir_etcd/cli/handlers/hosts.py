@@ -12,6 +12,7 @@ from nornir.core.inventory import Host
 
 from nornir_etcd.cli.interrupt import ignore_interrupts, keep_prompt_interruptible
 from nornir_etcd.cli.prompts import exit_on_error, print_errors, print_line, warn
+from nornir_etcd.engine.groups import require_members
 from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.engine.nornir_config import init_nornir
 from nornir_etcd.exceptions import HostKeyChanged, InventoryError, NornirEtcdError
@@ -87,9 +88,7 @@ def _selected_hosts(nr: Nornir, names: Sequence[str]) -> dict[str, Host]:
     every_host = nr.inventory.hosts
     if unknown := [name for name in names if name not in every_host]:
         raise InventoryError(*(f"--hosts: {name} is not in the inventory" for name in unknown))
-    chosen = names or [name for name, host in every_host.items() if host.has_parent_group("etcd")]
-    if not chosen:
-        raise InventoryError("the inventory has no host in the group etcd")
+    chosen = names or require_members(nr.inventory)
     return {name: every_host[name] for name in dict.fromkeys(chosen)}
 
 

@@ -15,6 +15,7 @@ from nornir_etcd.cli.handlers.hosts import run_in_parallel
 from nornir_etcd.cli.handlers.inventory import ask_sudo_password, read_inventory
 from nornir_etcd.cli.interrupt import on_interrupt
 from nornir_etcd.engine.display.bars import TransferBars
+from nornir_etcd.engine.groups import member_group
 from nornir_etcd.engine.mistakes import check_access
 from nornir_etcd.exceptions import ImageError, InventoryError, NornirEtcdError, RemoteError
 from nornir_etcd.images.archive import archives_in, read_archive_images
@@ -74,7 +75,7 @@ def load_images(
         members = {member.name: member for cluster in clusters for member in cluster.members}
         names = split_items(*hosts or ())
         if unknown := [name for name in names if name not in members]:
-            problem = "is not in the group etcd, or leaves its cluster"
+            problem = f"is not in the group {member_group(nr.inventory)}, or leaves its cluster"
             raise InventoryError(*(f"--hosts: {name} {problem}" for name in unknown))
         members = {name: members[name] for name in names or members}
         chosen = _find_images({parse_reference(member.settings.etcd_image): [] for member in members.values()}, source)

@@ -7,12 +7,12 @@ from typing import Any
 from nornir.core import Nornir
 from nornir.core.inventory import Host
 
-from nornir_etcd.engine.inventory import GROUP
+from nornir_etcd.engine.groups import member_group
 from nornir_etcd.engine.scope import PLAIN_RUNS, RunScope, runbook_scope
 from nornir_etcd.etcd_client.plugin import layered_variables
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.settings.layers import Unresolvable, Variables
-from nornir_etcd.settings.load import NAMES, check_hosts
+from nornir_etcd.settings.load import MEMBER_GROUP, NAMES, check_hosts
 from nornir_etcd.settings.problems import problem_lines
 
 
@@ -51,16 +51,18 @@ class AllHosts(Mapping[str, "TemplateVariables"]):
         if checked.problems:
             raise InventoryError(*problem_lines(checked.problems))
         settings = checked.settings.model_dump(mode="json", exclude_none=True)
+        group = member_group(self._nr.inventory)
         derived: dict[str, Callable[[], object]] = {
             "ansible_host": lambda: host.hostname or host.name,
             "ansible_managed": lambda: "Managed by nornir-etcd",
             "etcd_name": lambda: host.name,
-            "group_names": lambda: sorted(group.name for group in host.extended_groups()),
+            "group_names": lambda: sorted(parent.name for parent in host.extended_groups()),
             "groups": lambda: self._groups,
             "hostvars": lambda: self,
             "inventory_hostname": lambda: host.name,
+            MEMBER_GROUP: lambda: group,
         }
-        if host.has_parent_group(GROUP):
+        if host.has_parent_group(group):
             derived["cluster"] = lambda: self._scope.cluster_of(host.name)
             derived["etcd_initial_cluster"] = lambda: self._scope.cluster_of(host.name).initial_cluster
         final = {*NAMES, *arguments}

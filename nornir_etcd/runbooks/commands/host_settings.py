@@ -6,7 +6,8 @@ from collections.abc import Iterator, Mapping
 from nornir.core import Nornir
 from nornir.core.configuration import Config
 
-from nornir_etcd.engine.inventory import GROUP, check_selection, host_names, whole_inventory
+from nornir_etcd.engine.groups import member_hosts
+from nornir_etcd.engine.inventory import check_selection, host_names, whole_inventory
 from nornir_etcd.engine.inventory_files import FILES
 from nornir_etcd.etcd_client.plugin import layered_variables
 from nornir_etcd.exceptions import InventoryError
@@ -34,8 +35,7 @@ def host_settings(nr: Nornir, *, hosts: object = None, overrides: Mapping[str, s
         InventoryError: there is no such host, or a selected host has an invalid setting.
     """
     inventory = whole_inventory(nr)
-    members = (name for name, host in nr.inventory.hosts.items() if host.has_parent_group(GROUP))
-    names = host_names(members if hosts is None else hosts)
+    names = host_names(member_hosts(nr.inventory) if hosts is None else hosts)
     check_selection(inventory, names)
     variables = [layered_variables(inventory.hosts[name]) for name in names]
     checked, problems = check_hosts(variables, overrides or {})

@@ -7,6 +7,7 @@ from nornir.core import Nornir
 from nornir.core.task import AggregatedResult
 
 from nornir_etcd.engine.context import tool_and_version
+from nornir_etcd.engine.groups import member_group
 from nornir_etcd.engine.inventory import clusters_in, whole_inventory
 from nornir_etcd.engine.one_cluster import unfinished_report
 from nornir_etcd.exceptions import InventoryError
@@ -37,7 +38,7 @@ def combine_results(
     clusters, warnings = clusters_in(whole_inventory(nr))
     names = {host for result in results for host in result}
     if strangers := sorted(names.difference(host.name for cluster in clusters for host in cluster.hosts)):
-        remedy = 'run the tasks with nr.filter(F(has_parent_group="etcd"))'
+        remedy = f'run the tasks with nr.filter(F(has_parent_group="{member_group(nr.inventory)}"))'
         raise InventoryError(f"{strangers[0]}: a report only has the hosts of etcd's clusters; {remedy}")
     selected = [cluster for cluster in clusters if any(host.name in names for host in cluster.hosts)]
     dry_run = bool(nr.data.dry_run)

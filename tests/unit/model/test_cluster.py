@@ -76,10 +76,6 @@ def test_a_dns_name_stands_in_urls_as_it_is() -> None:
     )
 
 
-def test_an_empty_inventory_is_refused() -> None:
-    assert problems([]) == (Mentions("group etcd", "no hosts"),)
-
-
 def test_more_than_seven_members_are_refused() -> None:
     assert problems(hosts(8)) == (Mentions("example", "at most 7", "found 8"),)
 
