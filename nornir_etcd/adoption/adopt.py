@@ -17,7 +17,7 @@ from nornir_etcd.adoption.session import HOST_TIMEOUT_SECONDS, Sessions, SshLogi
 from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.ansible.members import ConvertedInventory, other_groups_remedy
 from nornir_etcd.ansible.nornir_inventory import inventory_files, omission_notes
-from nornir_etcd.engine.restraint import begin_command
+from nornir_etcd.engine.restraint import begin_command, is_within_dry_run
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import load_clusters
 from nornir_etcd.pki.certificate import only_certificates
@@ -76,10 +76,12 @@ def adopt(  # noqa: PLR0913 - one keyword for each option
         host_timeout: seconds for a command that reads a host.
 
     Raises:
-        InventoryError: the directory is in use, or this is no cluster that can be taken over.
+        InventoryError: the directory is in use, this is no cluster that can be taken over, or this is a dry run.
         NornirEtcdError: no host can be reached, or etcd does not answer.
     """
     begin_command()
+    if is_within_dry_run():
+        raise InventoryError("adopt writes a workspace, and has no dry run; call it in a real run")
     directory = Path(directory)
     with _staging_folder(directory) as stage:
         ansible_hosts = read_ansible_hosts(inventories, group)

@@ -1,16 +1,58 @@
 """Holds back the commands that a user's code calls by itself: in a dry run, and while its file is only being loaded.
 
+Each restraint has two ranges. A context variable covers one call, which may share its process with other runs. The
+options of a script cover the whole process, because the threads that a script starts inherit no context variables.
+
 The command line imports this module before any user's file, so it must not load Nornir.
 """
 
-from collections.abc import Iterator
+import os
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 
 from nornir_etcd.exceptions import InventoryError
 
+DRY_RUN_OPTION = "--dry-run"
+_DRY_RUN_VARIABLE = "_NORNIR_ETCD_DRY_RUN"
+"""Marks a process as a dry run. It is in the environment, because a spawned worker runs the script's top level too."""
 _IS_WITHIN_DRY_RUN: ContextVar[bool] = ContextVar("is_within_dry_run", default=False)
 _REFUSAL: ContextVar[str] = ContextVar("refusal", default="")
+
+
+class MainScript:
+    """What the file that this process runs may do, and what it has done.
+
+    Attributes:
+        refusal: why all threads are refused until `script` has read the options; empty if they are not.
+        refused: the error of the last call that was refused for this reason.
+        has_begun_command: whether the file has called a command or a runbook.
+        has_called_script: whether it has called `script`.
+    """
+
+    refusal = ""
+    refused: InventoryError | None = None
+    has_begun_command = False
+    has_called_script = False
+
+    def allow_commands(self) -> None:
+        """End the refusal, because the options have been read.
+
+        Raises:
+            InventoryError: a call was refused, and the file has continued without it.
+        """
+        if self.refused:
+            raise self.refused
+        self.refusal = ""
+
+
+MAIN_SCRIPT = MainScript()
+
+
+def hold_dry_run(arguments: Sequence[str]) -> None:
+    """If the arguments of this process ask for a dry run, make it cover all threads and child processes for good."""
+    if DRY_RUN_OPTION in arguments:
+        os.environ[_DRY_RUN_VARIABLE] = "1"
 
 
 @contextmanager
@@ -21,8 +63,14 @@ def users_code(*, dry_run: bool) -> Iterator[None]:
 
 
 def is_within_dry_run() -> bool:
-    """Return whether a user's function has made this call during a dry run."""
-    return _IS_WITHIN_DRY_RUN.get()
+    """Return whether the caller must change nothing, whatever its own arguments are.
+
+    Raises:
+        InventoryError: commands are refused. Neither answer is safe then: the caller would change a host, or would skip
+            its work in what turns out to be a real run.
+    """
+    _raise_if_refused()
+    return _IS_WITHIN_DRY_RUN.get() or _DRY_RUN_VARIABLE in os.environ
 
 
 @contextmanager
@@ -38,5 +86,13 @@ def begin_command() -> None:
     Raises:
         InventoryError: commands are refused.
     """
+    _raise_if_refused()
+    MAIN_SCRIPT.has_begun_command = True
+
+
+def _raise_if_refused() -> None:
     if reason := _REFUSAL.get():
         raise InventoryError(reason)
+    if MAIN_SCRIPT.refusal:
+        MAIN_SCRIPT.refused = InventoryError(MAIN_SCRIPT.refusal)
+        raise MAIN_SCRIPT.refused

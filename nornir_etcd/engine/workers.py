@@ -30,6 +30,7 @@ from nornir_etcd.engine.mistakes import check_access
 from nornir_etcd.engine.nornir_config import load_workspace
 from nornir_etcd.engine.one_cluster import run_command, unfinished_report
 from nornir_etcd.engine.options import Confirmations, FleetOptions
+from nornir_etcd.engine.restraint import users_code
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument, one_line
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.events import Event
@@ -196,13 +197,13 @@ def work(job: Job) -> WorkerAnswer:
     try:
         if job[0] != tool_and_version():  # The index is used because the other fields may differ in another version.
             raise InventoryError(f"expected {job[0]}, found {tool_and_version()}; install the same version")
-        with use_option_names(job.option_names):
+        with use_option_names(job.option_names), users_code(dry_run=job.run.dry_run):
             nr, cluster, texts = _load_job(job)
     except NornirEtcdError as error:
         raise NornirEtcdError(f"worker on {os.uname().nodename}: {error}") from None
     events: list[Event] = []
     command = job.command._replace(checks=tuple(SUBJECTS[position] for position in job.checks))
-    with use_option_names(job.option_names), interruptible() as interruption, nr:
+    with use_option_names(job.option_names), users_code(dry_run=job.run.dry_run), interruptible() as interruption, nr:
         run = job.run._replace(
             options=job.run.options._replace(events=events.append),
             templates=texts,

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd import release_hold, safe_to_stop
+from nornir_etcd.engine.restraint import users_code
 from tests.contract.releases import newer_patch
 from tests.faults.boundaries import Watched
 from tests.faults.faults import NODES, wait_for
@@ -110,6 +111,17 @@ def test_an_api_server_that_refuses_anonymous_requests_is_asked_with_a_certifica
     assert refused.code == 3
     assert refused.cluster["refusals"][0].endswith("pass --accept-downtime to accept that")
     assert apiserver.restarts(lab, "node-3") == 0
+
+
+def test_a_dry_run_takes_and_releases_no_hold(workspace: Workspace) -> None:
+    nr = workspace.nornir()
+    with users_code(dry_run=True):
+        answer = safe_to_stop(nr, "node-1", hold="5m")
+    assert (answer.exit_code, answer.held_until, answer.line) == (0, None, Mentions("dry run"))
+    assert safe_to_stop(nr, "node-2", hold="5m")
+    with users_code(dry_run=True):
+        assert release_hold(nr, "node-2").line == Mentions("dry run")
+    assert not safe_to_stop(nr, "node-1")
 
 
 def test_of_three_that_ask_at_once_one_gets_the_hold_and_a_new_leader_does_not_extend_it(workspace: Workspace) -> None:

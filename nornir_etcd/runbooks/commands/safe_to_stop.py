@@ -19,7 +19,7 @@ from nornir_etcd.apply.locks.holder import Holder, holder_for_this_run
 from nornir_etcd.engine.absence import read_absence
 from nornir_etcd.engine.colocated import ColocatedCluster, ObservedMachine, observe_named_machine
 from nornir_etcd.engine.inventory import clusters_in, host_names, whole_inventory
-from nornir_etcd.engine.restraint import begin_command
+from nornir_etcd.engine.restraint import begin_command, is_within_dry_run
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.own_keys import LOCK_KEY
@@ -91,8 +91,13 @@ def safe_to_stop(
         InventoryError: there is no such member, an argument is wrong, or the inventory has problems.
     """
     holder = _holder(owner)
+    note = ""
     if hold is not None:
-        holder = holder._replace(until=holder.since + _duration(hold))
+        until = holder.since + _duration(hold)
+        if is_within_dry_run():
+            note = "; no hold was taken, because this is a dry run"
+        else:
+            holder = holder._replace(until=until)
     name = ",".join(host_names(host, "host"))
     with _observe_machine(nr, name, ssh=ssh, overrides=overrides) as machine:
         accepts = accept_unknown or not machine.ssh
@@ -107,7 +112,7 @@ def safe_to_stop(
         except NornirEtcdError as error:
             judgement = StopVerdict(None, _lock_problem(error))
     answer, code = ANSWERS[judgement.safe]
-    line = escape_controls(f"{answer.format(_display_name(machine, name))}: {judgement.reason}")
+    line = escape_controls(f"{answer.format(_display_name(machine, name))}: {judgement.reason}{note}")
     return StopAnswer(code, line, holder.until if judgement.safe else None)
 
 
@@ -233,18 +238,21 @@ def _release(lock: _HoldLock, who: str) -> tuple[int, str]:
     """Release an owner's hold in one cluster. Return the exit code and a message."""
     if lock.state.member_list is None:
         return NOT_CHECKED, f"not released: {no_quorum_refusal(lock.state, SEE_VERIFY)}"
+    dry_run = is_within_dry_run()
     try:
         hold, lease = lock.read()
         if not isinstance(hold, Holder) or not lock.is_for_machine(hold):
             return 0, NO_HOLD
         if hold.who != who:
             return 1, f"not released: {hold_fault(hold)}"
-        lock.revoke(lease)
-        if lock.read() == (hold, lease):
-            return NOT_CHECKED, "not released: etcd did not revoke the lease; run the same command again"
+        if not dry_run:
+            lock.revoke(lease)
+            if lock.read() == (hold, lease):
+                return NOT_CHECKED, "not released: etcd did not revoke the lease; run the same command again"
     except NornirEtcdError as error:
         return NOT_CHECKED, f"not released: {_lock_problem(error)}"
-    return 0, f"the hold of {who} is released"
+    outcome = "would be released, but this is a dry run" if dry_run else "is released"
+    return 0, f"the hold of {who} {outcome}"
 
 
 def _locked_answer(other: Holder | str, lock: _HoldLock, machine: ObservedMachine) -> StopVerdict:

@@ -7,7 +7,7 @@ from nornir.core import Nornir
 from nornir.core.inventory import Hosts, Inventory
 
 import nornir_etcd
-from nornir_etcd.engine.restraint import begin_command, commands_refused
+from nornir_etcd.engine.restraint import begin_command, commands_refused, is_within_dry_run, users_code
 from nornir_etcd.exceptions import InventoryError
 
 CALLS = {
@@ -32,3 +32,14 @@ def test_a_refusal_affects_no_other_thread_and_ends_with_its_block():
         with commands_refused("not now"):
             pool.submit(begin_command).result()
     begin_command()
+
+
+def test_a_task_that_asks_for_the_dry_run_is_refused_too():
+    with commands_refused("not now"), pytest.raises(InventoryError, match="not now"):
+        is_within_dry_run()
+
+
+def test_adopt_writes_nothing_in_a_dry_run(tmp_path):
+    with users_code(dry_run=True), pytest.raises(InventoryError, match="dry run"):
+        nornir_etcd.adopt([], tmp_path / "new" / "etcd")
+    assert list(tmp_path.iterdir()) == []
