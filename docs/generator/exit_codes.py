@@ -76,7 +76,7 @@ OTHERS: Final = (
     (("report diff",), WORSE, "Something got worse."),
     (("report show", "report diff"), USAGE, "A report cannot be read."),
     (("run",), UNCAUGHT_EXCEPTION, "The script has raised an exception."),
-    (("run",), USAGE, "The file cannot be loaded, runs nothing, or would ignore an option."),
+    (("run",), USAGE, "The file cannot be loaded, starts no runbook, or does not read its options."),
     (("init", "adopt", "images list", "lab up", "lab down", "lab status"), USAGE, "Any error."),
 )
 

@@ -15,15 +15,20 @@ load heavy packages too, so a module with a command's signature must not import 
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from nornir_etcd.cli.interrupt import UNCHANGED, on_interrupt
+from nornir_etcd.engine.restraint import MAIN_SCRIPT, hold_dry_run
 
 if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 __all__ = ["script"]
+
+# Under `python FILE`, the import of `script` is the first chance to cover the commands that the file calls before it.
+hold_dry_run(sys.argv[1:])
 
 
 def script(runbook: Callable[..., Report]) -> None:
@@ -33,6 +38,8 @@ def script(runbook: Callable[..., Report]) -> None:
         runbook: a runbook from `nornir_etcd`, or your own function with some of the same keywords.
     """
     on_interrupt(UNCHANGED)
+    MAIN_SCRIPT.has_called_script = True
+    hold_dry_run(sys.argv[1:])  # The file may have changed its arguments since the import.
     from nornir_etcd.cli.command import run_as_script  # noqa: PLC0415 - Ctrl-C must work while Typer loads
 
     run_as_script(runbook)

@@ -30,6 +30,7 @@ from nornir_etcd.cli.parameters import option_names, option_values, typer_parame
 from nornir_etcd.cli.streams import guard_streams, stdout_error
 from nornir_etcd.cli.words import preprocess_arguments
 from nornir_etcd.cli.wrong_usage import WRONG_USAGE, write_usage_error
+from nornir_etcd.engine.restraint import MAIN_SCRIPT
 from nornir_etcd.exceptions import NornirEtcdError
 from nornir_etcd.report.exit_codes import NAGIOS_UNKNOWN, NOT_CHECKED, USAGE
 from nornir_etcd.spelling import use_option_names
@@ -69,6 +70,7 @@ def command(runbook: Callable[..., Report]) -> Callable[..., None]:
     options = typer_parameters(runbook)
 
     def run(**typed: Any) -> None:
+        MAIN_SCRIPT.allow_commands()
         values = option_values(options, typed)
         session = CommonOptions(**{name: values.pop(name) for name in CommonOptions._fields if name in values})
         if session.show_settings:

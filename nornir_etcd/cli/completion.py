@@ -2,9 +2,9 @@
 
 The scripts beside this module call the program with the words so far; `complete_words` answers.
 
-Typer's own completion is as fast, but measurably worse. With Typer 0.29, 8 of 42 completions failed in real shells
-(14 in each): the first Tab of each zsh session, values after `--option=`, and the options after `run FILE`. Its
-installer also rewrites .bashrc or .zshrc, fails if that is not UTF-8, and changes zsh's menu for all programs.
+Typer's own completion is as fast, but worse. With Typer 0.29, the first Tab of each zsh session and values after
+`--option=` failed in real shells. Its installer also rewrites .bashrc or .zshrc, fails if that is not UTF-8, and
+changes zsh's menu for all programs.
 """
 
 import os
@@ -18,7 +18,6 @@ from shellingham import ShellDetectionFailure, detect_shell
 from typer.core import TyperArgument, TyperGroup, TyperOption
 from typer.main import get_command
 
-from nornir_etcd.cli.script_source import stub_app
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.util import textfile
 from nornir_etcd.util.escape import escape_controls
@@ -43,11 +42,8 @@ def complete_words(app: typer.Typer, words: Sequence[str]) -> int:
     option = last[: last.index("=") + 1] if last.startswith("-") and "=" in last else ""
     complete = [word for word in before if word != "="]
     context = _innermost_context(get_command(app), complete)
-    if context.command.name == "run" and (file := context.params.get("file")):
-        script = stub_app(file)
-        if script is None:
-            return EXIT_OFFER_FILES
-        return complete_words(script, words[words.index(file, 1) + 1 :])
+    if context.command.name == "run" and context.params.get("file"):  # Only running the file would show its options.
+        return EXIT_OFFER_FILES
     start = "" if last == "=" else last.removeprefix(option)
     if option:
         complete.append(option.removesuffix("="))

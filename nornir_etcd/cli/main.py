@@ -188,8 +188,10 @@ def run(
 ) -> None:
     """Run a runbook or another Python script.
 
-    Works like `python FILE`, with the Python in which nornir-etcd is installed. Everything after FILE is passed to the
-    script, including --help. A script that would ignore an option is not run. The exit code is that of the script.
+    Works like `python FILE`, with the Python in which nornir-etcd is installed. The exit code is that of the script.
+
+    A file that uses `runbook` or `script` takes options, including --help. Any other file gets its arguments after
+    `--`. With --dry-run, no command or task of nornir-etcd changes anything.
     """
     run_file(file, arguments or ())
 

@@ -20,7 +20,7 @@ def write_usage_error(app: typer.Typer, words: Sequence[str], error: str = WRONG
     runbook = getattr(command.callback, "runbook", None)
     if runbook is None:
         return
-    typed, _ = parse_leniently(command, words)
+    typed = _parse_leniently(command, words)
     outputs = [Path(name) for name in typed.get("output") or ()]
     paths = {name: Path(typed[name]) for name in ("lock", "only_changes", "events") if typed.get(name)}
     if outputs or paths:
@@ -30,11 +30,11 @@ def write_usage_error(app: typer.Typer, words: Sequence[str], error: str = WRONG
         RunOutputs(runbook, session, typed | paths).write_error(error)
 
 
-def parse_leniently(command: Any, words: Sequence[str]) -> tuple[dict[str, Any], list[str]]:
-    """Return the values that the words give to a command's parameters, and the words that it does not know."""
+def _parse_leniently(command: Any, words: Sequence[str]) -> dict[str, Any]:
+    """Return the values that the words give to a command's parameters. Words that it does not know are skipped."""
     lenient = {"resilient_parsing": True, "ignore_unknown_options": True, "allow_interspersed_args": True}
-    typed, unknown, _ = command.make_parser(command.make_context("", [], **lenient)).parse_args(list(words))
-    return typed, unknown
+    typed: dict[str, Any] = command.make_parser(command.make_context("", [], **lenient)).parse_args(list(words))[0]
+    return typed
 
 
 def _called_command(app: typer.Typer, words: Sequence[str]) -> Any:

@@ -126,12 +126,24 @@ def test_an_exception_is_saved_without_its_text_and_after_the_clusters_that_have
 
 def test_a_runbook_that_cannot_be_loaded_writes_its_failure_and_another_script_does_not(workspace: Path) -> None:
     before = texts_in(workspace)
-    (workspace / "job.py").write_text("import lost_module\n")
-    assert run(PROGRAM, "run", "job.py", *OUTPUTS, cwd=workspace).code == 2
-    assert texts_in(workspace) == before
+    for text in ("import lost_module\n", "import lost_module\n@runbook\ndef job(run): ...\n"):
+        (workspace / "job.py").write_text(text)
+        assert run(PROGRAM, "run", "job.py", *OUTPUTS, cwd=workspace).code == 2
+        assert texts_in(workspace) == before
     (workspace / "job.py").write_text("import lost_module\nscript(verify)\n")
     assert run(PROGRAM, "run", "job.py", *OUTPUTS, cwd=workspace).code == 2
     assert_failed(workspace, "ModuleNotFoundError")
+
+
+@pytest.mark.parametrize(
+    ("line", "cause"),
+    [("def (", "SyntaxError"), (f"int('{SECRET}')", "ValueError"), ("verify(None)", "InventoryError")],
+)
+def test_a_scheduled_file_that_fails_before_script_saves_the_failure(workspace: Path, line: str, cause: str) -> None:
+    (workspace / "job.py").write_text(f"from nornir_etcd import cli, verify\n{line}\ncli.script(verify)\n")
+    assert run(PROGRAM, "run", "job.py", *JOB[1:], cwd=workspace).code
+    assert_failed(workspace, cause)
+    assert from_json((workspace / "last.json").read_text()).runbook == "job"
 
 
 def test_an_error_after_the_report_does_not_replace_it(workspace: Path) -> None:

@@ -33,7 +33,7 @@ TYPED = [
     ("verify --config", "my", "my-config.yaml "),
     ("verify", "--config=my", "my-config.yaml "),
     ("run", "my", "my-config.yaml "),
-    ("run own.py", "--dry", "--dry-run "),
+    ("run own.py --config", "my", "my-config.yaml "),
     ("report show", "my", "my-config.yaml "),
 ]
 """Words, what is typed after them before the Tab key, and what the command line then ends with."""
@@ -89,7 +89,6 @@ def home(tmp_path: Path) -> Path:
     (tmp_path / ".config/fish").mkdir(parents=True)
     (tmp_path / ".config/fish/config.fish").write_text("function fish_prompt; echo -n 'ready: '; end\n")
     (tmp_path / "my-config.yaml").touch()
-    shutil.copy(ROOT / "runbooks/deploy.py", tmp_path / "own.py")
     return tmp_path
 
 

@@ -1,7 +1,5 @@
 """`nornir-etcd run FILE` behaves like `python FILE`, with plain errors."""
 
-import ast
-import re
 import signal
 import subprocess
 import sys
@@ -11,9 +9,7 @@ import pytest
 
 from nornir_etcd.cli.completion import EXIT_OFFER_FILES
 from nornir_etcd.cli.main import COMPLETION_VARIABLE
-from nornir_etcd.cli.script_source import runs_nothing
 from nornir_etcd.util.installation import install_command
-from tests.lab.examples import EXAMPLES
 from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, RUNBOOKS, TIMEOUT, run, start
 from tests.unreachable_fleet import write_fleet
@@ -59,19 +55,32 @@ def script(tmp_path: Path) -> Path:
 def test_a_script_sees_the_same_process_as_with_python(tmp_path: Path, script: Path, file: str) -> None:
     script.write_text(SHOW_PROCESS)
     (tmp_path / "link").symlink_to(script)
-    words = (file, "--help", "--", "", "~", "--version")
-    done = run(PROGRAM, "run", *words, cwd=tmp_path, env=NOT_FORKED)
-    assert done == run(sys.executable, *words, cwd=tmp_path)
+    words = ("--help", "--", "", "~", "--version")
+    done = run(PROGRAM, "run", file, "--", *words, cwd=tmp_path, env=NOT_FORKED)
+    assert done == run(sys.executable, file, *words, cwd=tmp_path)
     assert done.code == 7
 
 
 @pytest.mark.costly
-def test_workers_find_the_runbook_and_its_sibling(tmp_path: Path, script: Path) -> None:
-    script.write_text(f"{DEFINITION}\nif __name__ == '__main__':\n    script(own)\n")
+def test_workers_find_the_runbook_its_sibling_and_the_modules_of_the_workspace(tmp_path: Path, script: Path) -> None:
+    script.write_text(f"import company\n{DEFINITION}\nif __name__ == '__main__':\n    script(own)\n")
     words = ("runbooks/own.py", "--count", "3", "--processes", "1", "--config", "fleet/config.yaml", "-v")
-    write_fleet(tmp_path / "fleet", [""])
+    (write_fleet(tmp_path / "fleet", [""]) / "company.py").touch()
     done = run(PROGRAM, "run", *words, cwd=tmp_path, env=NOT_FORKED)
     assert (done.code, done.err, done.out) == (0, "", Mentions("ababab"))
+
+
+@pytest.mark.costly
+@pytest.mark.parametrize(("folder", "options"), [(".", []), ("team", ["--config=team/config.yaml", "--help"])])
+def test_a_module_of_the_workspace_hides_no_other(
+    tmp_path: Path, script: Path, folder: str, options: list[str]
+) -> None:
+    (tmp_path / folder).mkdir(exist_ok=True)
+    for name in ("company", "sibling", "colorsys"):
+        (tmp_path / folder / f"{name}.py").write_text(f"print('{name} of the workspace')")
+    script.write_text(f"import colorsys, company, sibling\n{DEFINITION}\nscript(own)")
+    done = run(PROGRAM, "run", "runbooks/own.py", *options, cwd=tmp_path)
+    assert [line for line in done.out.splitlines() if line.endswith("of the workspace")] == ["company of the workspace"]
 
 
 @pytest.mark.costly
@@ -91,8 +100,6 @@ def test_a_usage_error_advises_a_command_that_can_be_typed() -> None:
         (b"\nimport no_such.module", 2, ["line 2", "no_such", "pip install"]),
         (b"import nornir_etcd.no_such", 2, ["nornir_etcd.no_such"]),
         (b"import json\njson.loads('')", 1, ["line 2", "JSONDecodeError"]),
-        (b"", 2, ["script"]),
-        (b"def main(): print(1)", 2, ["script"]),
         (DEFINITION.encode(), 2, ["script(own)"]),
     ],
 )
@@ -131,26 +138,26 @@ def test_ctrl_c_reaches_the_script_and_claims_nothing(script: Path) -> None:
 
 @pytest.mark.costly
 @pytest.mark.parametrize("name", sorted(path.name for path in RUNBOOKS.glob("*.py")))
-def test_completion_offers_the_options_of_the_help(name: str) -> None:
-    shown = run(PROGRAM, "run", name, "--help", cwd=RUNBOOKS).out
-    assert shown.startswith(f"Usage: nornir-etcd run {name} ")
-    offered = run(PROGRAM, "run", name, "--", cwd=RUNBOOKS, env={COMPLETION_VARIABLE: "1"}).out
-    options = re.findall(r"(?m)(?:^  (?:-\w, )?| / )(--[\w-]+)", shown.partition("\nOptions:")[2])
-    assert set(re.findall(r"(?m)^--[\w-]+", offered)) == set(options)
+def test_each_shipped_file_takes_options(name: str) -> None:
+    done = run(PROGRAM, "run", name, "--help", cwd=RUNBOOKS)
+    assert (done.code, done.err) == (0, "")
+    assert done.out.startswith(f"Usage: nornir-etcd run {name} ")
 
 
 @pytest.mark.costly
-@pytest.mark.parametrize("source", ["print('ran')", "def ("])
+@pytest.mark.parametrize("source", ["print('ran')", "def (", f"print('ran'){DEFINITION}script(own)"])
 def test_completion_never_runs_the_file(script: Path, source: str) -> None:
     script.write_text(source)
     done = run(PROGRAM, "run", script.name, "--", cwd=script.parent, env={COMPLETION_VARIABLE: "1"})
     assert (done.code, done.out, done.err) == (EXIT_OFFER_FILES, "", "")
 
 
-def test_a_script_that_does_something_is_no_error() -> None:
-    sources = [source for source in EXAMPLES.values() if "load_workspace()" in source]
-    sources += ["report = deploy(nr)", f"{DEFINITION}\ndef main(): own(nr)\nmain()"]
-    assert [source for source in sources if runs_nothing(ast.parse(source))] == []
+@pytest.mark.costly
+@pytest.mark.parametrize("source", ["", "print(1)", f"{DEFINITION}own(load_workspace())", f"{DEFINITION}sys.exit()"])
+def test_a_script_that_forgets_no_runbook_is_no_error(tmp_path: Path, script: Path, source: str) -> None:
+    script.write_text(f"import sys\nfrom nornir_etcd import load_workspace\n{source}")
+    done = run(PROGRAM, "run", str(script), cwd=write_fleet(tmp_path, [""]))
+    assert done.code == 0, done.err
 
 
 @pytest.mark.parametrize(

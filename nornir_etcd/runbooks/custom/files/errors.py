@@ -1,15 +1,15 @@
-"""Parses a user's Python file, and describes its errors in one line."""
+"""Compiles a user's Python file, and describes its errors in one line."""
 
-import ast
 import traceback
 from pathlib import Path
+from types import CodeType
 
 from nornir_etcd.exceptions import InventoryError, one_line
 from nornir_etcd.util.installation import install_command
 
 
-def parse_source(source: bytes, path: Path) -> ast.Module:
-    """Return the syntax tree of a file's content.
+def compile_source(source: bytes, path: Path) -> CodeType:
+    """Return the code of a file's content.
 
     Raises:
         InventoryError: it is not text that Python can read.
@@ -17,7 +17,7 @@ def parse_source(source: bytes, path: Path) -> ast.Module:
     """
     if b"\0" in source:
         raise InventoryError(f"{path}: expected Python code, found binary data or UTF-16; save it as UTF-8")
-    return ast.parse(source, str(path))
+    return compile(source, path, "exec", dont_inherit=True)
 
 
 def describe_error(error: BaseException, script: Path) -> str:

@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.runbooks.custom.files.calls import calls_on_import, is_runbook_decorator, own_name
-from nornir_etcd.runbooks.custom.files.errors import describe_error, parse_source
+from nornir_etcd.runbooks.custom.files.errors import compile_source, describe_error
 from nornir_etcd.runbooks.custom.files.names import Script, SourceFile
 from nornir_etcd.util import textfile
 from nornir_etcd.util.shipped import is_unedited
@@ -61,7 +61,9 @@ def find_runbook_file(workspace: Path, command: Callable[..., object]) -> Runboo
 
 def _read_file(workspace: Path, name: str, options_of: str) -> RunbookFile | None:
     path = workspace / name
-    script = Script(parse_source(_read(path), path), path, _module_name(path))
+    source = _read(path)
+    compile_source(source, path)
+    script = Script(ast.parse(source), path, _module_name(path))
     runbooks = [node for node in ast.walk(script.main.tree) if _is_runbook_of(script.main, node, options_of)]
     match runbooks:
         case [ast.FunctionDef(function) as node] if node in script.main.tree.body:
