@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import os
 import subprocess
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
 PREFIX = "test-"
 """The beginning of the names of the tests' labs."""
 SHARED_FOLDERS = ("runbooks", "templates", "files")
-"""The folders of pytest's root directory that the cluster's workspace links to."""
+"""The folders of the user's workspace that the cluster's workspace links to, besides its Python modules."""
 
 
 class LabCluster(NamedTuple):
@@ -42,6 +43,27 @@ class LabCluster(NamedTuple):
     nr: Nornir
     workspace: Path
     lab: Lab
+
+
+def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
+    """Let tests and runbooks import the modules in a workspace's runbooks/ and in its root, as a command does."""
+    root = _users_workspace(early_config)
+    if (root / "runbooks").is_dir():
+        sys.path += [str(root / "runbooks"), str(root)]  # They come last, so that they hide no installed package.
+
+
+def _users_workspace(config: pytest.Config) -> Path:
+    """Return the folder with the runbooks under test. pytest's root directory may be that of a larger repository."""
+    started_in = config.invocation_params.dir
+    return started_in if (started_in / "runbooks").is_dir() else config.rootpath
+
+
+def _link_users_files(root: Path, workspace: Path) -> None:
+    """Link what runbooks use, so that `nornir-etcd --config` finds it too. The user's inventory and keys stay out."""
+    for path in root.iterdir():
+        is_module = path.suffix == ".py" or (path / "__init__.py").is_file()
+        if (is_module or path.name in SHARED_FOLDERS) and not (workspace / path.name).exists():
+            (workspace / path.name).symlink_to(path)
 
 
 @pytest.fixture(scope="module")
@@ -70,9 +92,7 @@ def etcd_cluster(
     write_inventory(
         wipe_hosts(etcd_lab), workspace, groups={"etcd": {"data": {"etcd_ca": "intermediate"} | etcd_settings}}
     )
-    for name in SHARED_FOLDERS:
-        if (pytestconfig.rootpath / name).is_dir():
-            (workspace / name).symlink_to(pytestconfig.rootpath / name)
+    _link_users_files(_users_workspace(pytestconfig), workspace)
     nr = load_workspace(workspace)
     try:
         require_own_pid_namespaces(nr)
