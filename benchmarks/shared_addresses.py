@@ -25,11 +25,11 @@ def _run_with_empty_caches(*arguments: Any) -> Any:
     for module in (certificate, https):
         for function in list(vars(module).values()):
             getattr(function, "cache_clear", bool)()
-    return _run_cluster(*arguments)
+    return _run(*arguments)
 
 
-_run_cluster = one_cluster.run_cluster
-one_cluster.run_cluster = _run_with_empty_caches
+_run = one_cluster.run_and_report_errors
+one_cluster.run_and_report_errors = _run_with_empty_caches
 cluster._duplicate_problems = _except_addresses  # noqa: SLF001 - as above; workers import this file too
 
 if __name__ == "__main__":

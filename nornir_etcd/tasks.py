@@ -25,6 +25,7 @@ lazy from nornir_etcd.engine.cluster_tasks import (
     issue_client,
 )
 lazy from nornir_etcd.engine.files.put import put_file
+lazy from nornir_etcd.engine.public_tasks.plan_only import join_member, restart_member
 lazy from nornir_etcd.engine.public_tasks.shell import shell
 lazy from nornir_etcd.engine.public_tasks.steps import (
     add_learner,
@@ -76,6 +77,7 @@ __all__ = [
     "issue_apiserver",
     "issue_certificate",
     "issue_client",
+    "join_member",
     "move_leader",
     "place_apiserver_files",
     "place_files",
@@ -86,6 +88,7 @@ __all__ = [
     "remove_member",
     "replace_etcd_servers",
     "replace_manifest",
+    "restart_member",
     "roll_back_member",
     "save_backup",
     "save_snapshot",

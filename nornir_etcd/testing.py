@@ -96,7 +96,7 @@ def etcd_cluster(
     nr = load_workspace(workspace)
     try:
         require_own_pid_namespaces(nr)
-        report = deploy(nr)
+        report = deploy(nr, builtin=True)
         if report.failed:
             pytest.fail(f"the test cluster could not be deployed: {report.headline}", pytrace=False)
         yield LabCluster(nr, workspace, etcd_lab)

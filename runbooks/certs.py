@@ -1,6 +1,6 @@
-"""Issue the certificates that are missing, due or flawed, and install them. No member is restarted.
+"""Issue the certificates that are missing, due or flawed, and install them.
 
-If you change this file, `nornir-etcd certs`, `certs renew` and `nightly` run it. Put your own task between any two:
+`nornir-etcd certs`, `certs renew`, `nightly` and their functions run this file. Put your own task between any two:
 `run.on_all_hosts(task=...)`. `plan.steps` is empty if nothing is due.
 """
 
@@ -15,6 +15,7 @@ from nornir_etcd.tasks import (
     issue_client,
     place_apiserver_files,
     place_files,
+    restart_member,
 )
 
 
@@ -32,6 +33,9 @@ def certs(run: Run) -> None:
     # Install on one host at a time. A running member must serve its new certificate before the next one gets it.
     plan.apply(place_files)
     plan.apply(place_apiserver_files)
+
+    # Members only restart if their CA had expired, and if you confirm that.
+    plan.apply(restart_member)
 
     plan.apply(check_certificates)
 

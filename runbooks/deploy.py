@@ -1,6 +1,6 @@
 """Create or update etcd clusters to match the inventory.
 
-If you change this file, `nornir-etcd deploy` runs it. Put your own task between any two: `run.on_all_hosts(task=...)`,
+`nornir-etcd deploy` and `deploy(nr)` run this file. Put your own task between any two: `run.on_all_hosts(task=...)`,
 or `member.run(task=...)` in the loop. Try it with `nornir-etcd deploy --dry-run`.
 """
 
@@ -14,9 +14,11 @@ from nornir_etcd.tasks import (
     issue_apiserver,
     issue_certificate,
     issue_client,
+    join_member,
     move_leader,
     place_apiserver_files,
     place_files,
+    promote_member,
     pull_image,
     replace_manifest,
     write_manifest,
@@ -39,14 +41,18 @@ def deploy(run: Run) -> None:
     plan.apply(place_files)
     plan.apply(place_apiserver_files)
 
-    # Start the members that do not run, such as those of a new cluster.
+    # Start the members that do not run, such as those of a new cluster, and finish an interrupted join.
     plan.apply(write_manifest)
     plan.apply(await_member)
+    plan.apply(promote_member)
 
-    # Restart the members whose settings differ, the leader last. Then new hosts join, one at a time.
+    # Restart the members whose settings differ, the leader last.
     for member in plan.one_at_a_time():
         member.apply(move_leader)
         member.apply(replace_manifest)
+
+    # Add the hosts that are new to a running cluster, one at a time.
+    plan.apply(join_member)
 
     plan.apply(check_cluster)
 

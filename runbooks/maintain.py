@@ -1,6 +1,6 @@
 """Defragment, compact, repair a full database and spread leaders, if that is due.
 
-If you change this file, `nornir-etcd maintain` and `nightly` run it. Put your own task before or after each member's
+`nornir-etcd maintain`, `nightly` and their functions run this file. Put your own task before or after each member's
 pause: `member.run(task=...)`.
 """
 

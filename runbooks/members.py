@@ -1,6 +1,6 @@
 """Add, remove, replace or repair members to match the inventory.
 
-If you change this file, `nornir-etcd members apply` runs it. Put your own task before or after the plan:
+`nornir-etcd members apply` and `members_apply(nr)` run this file. Put your own task before or after the plan:
 `run.on_all_hosts(task=...)`.
 """
 

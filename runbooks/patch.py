@@ -83,7 +83,7 @@ def patch(  # noqa: PLR0913 - one parameter for each option
             member.drain(
                 timeout=drain_timeout, delete_emptydir_data=delete_emptydir_data, delete_bare_pods=delete_bare_pods
             )
-        member.run(task=shell, command=f"touch {UNFINISHED}")
+        member.run(task=shell, command=f"touch {UNFINISHED}", harmless=True)
         member.run(task=when_unlocked, name="install updates", command=install or INSTALL, timeout=1800)
         member.reboot()
     run.verify()

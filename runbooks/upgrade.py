@@ -1,6 +1,6 @@
 """Upgrade etcd one member at a time, without losing quorum.
 
-If you change this file, `nornir-etcd upgrade` runs it. Put your own task between any two: `run.on_all_hosts(task=...)`,
+`nornir-etcd upgrade` and `upgrade(nr)` run this file. Put your own task between any two: `run.on_all_hosts(task=...)`,
 or `member.run(task=...)` in the loop. Try it with `nornir-etcd upgrade --to 3.6.18-0 --dry-run`.
 """
 

@@ -1,6 +1,6 @@
 """Check the health and configuration of etcd clusters. Changes nothing.
 
-If you change this file, `nornir-etcd verify` runs it. Put your own task between any two: `run.read(task=...)`, as in
+`nornir-etcd verify` and `verify(nr)` run this file. Put your own task between any two: `run.read(task=...)`, as in
 kernels.py. Its results go into the same report. `nornir-etcd checks` lists each check.
 """
 

@@ -15,6 +15,7 @@ class Applied:
     steps: list[StepReport] = field(default_factory=list)
     images: dict[str, frozenset[str]] = field(default_factory=dict)  # digests of the expected image, by host
     stopped: bool = False  # whether the operator stopped the run between two members
+    skipped: set[str] = field(default_factory=set)  # the hosts whose turns a runbook has left unfinished
     must_finish: bool = False  # whether a restore or recovery has begun, which no signal stops
     notes: tuple[str, ...] = ()  # messages from the steps for the operator
     backup: BackupReport | None = None  # the backup that a step has saved
@@ -25,6 +26,7 @@ class Applied:
         self.notes += later.notes
         self.backup = later.backup or self.backup
         self.stopped = self.stopped or later.stopped
+        self.skipped |= later.skipped
         self.must_finish = self.must_finish or later.must_finish
 
     def add_details(self, reason: str, number: int) -> None:
@@ -48,6 +50,14 @@ class Applied:
     def has_ended(self) -> bool:
         """Whether no further step may start, because a step has failed or the operator has stopped the run."""
         return self.failed or self.stopped
+
+    def leaves_out(self, turn: str, *, is_forecast: bool) -> bool:
+        """Whether a wave must not start. `turn` is the member that it disturbs, if it is part of a turn.
+
+        After a skipped member, only the other members' turns still run. Any other step may assume that all members
+        were changed, as the update of kubeadm's configuration does.
+        """
+        return self.has_ended or (bool(self.skipped) and (is_forecast or not turn or turn in self.skipped))
 
     @property
     def changed(self) -> frozenset[str]:

@@ -40,10 +40,10 @@ def observe_kubeadm_config(nr: Nornir, cluster: Cluster, name: str) -> Maybe[str
         name: the host on which it is read.
     """
 
-    def read(task: Task, cluster: Cluster) -> Maybe[dict[str, Any]]:
+    def read_config_map(task: Task, cluster: Cluster) -> Maybe[dict[str, Any]]:
         return read_or_unknown(lambda: _read_config_map(task, cluster))
 
-    config_map = run_on_hosts(nr, read, hosts=[name], cluster=cluster)[name]
+    config_map = run_on_hosts(nr, read_config_map, hosts=[name], cluster=cluster)[name]
     return config_map if isinstance(config_map, Unknown) else str(config_map["data"][KEY])
 
 

@@ -152,7 +152,7 @@ def run_in_parts(
     """Like `run_host_steps`, but yield once if steps have a first part, when it has succeeded on all their hosts."""
     steps = {executing_host(context, step, observation): _RunningStep(step, context) for step in wave}
     in_parts = {name: running for name, running in steps.items() if running.step.action in FIRST_PARTS}
-    first = _run_tasks(context.nr, in_parts, observation, completes=False) if in_parts else {}
+    first = _run_tasks(context.nr, in_parts, observation, completes=False)
     failed = {name for name, multi in first.items() if multi.failed}
     if in_parts and not failed:
         yield
@@ -178,9 +178,14 @@ def run_in_parts(
 def _run_tasks(
     nr: Nornir, steps: Mapping[str, _RunningStep], observation: ClusterObservation, *, completes: bool
 ) -> dict[str, MultiResult]:
+    if not steps:
+        return {}
     nr.data.reset_failed_hosts()
     wave_hosts = nr.filter(filter_func=lambda host: host.name in steps)
-    return wave_hosts.run(task=_carry_out, on_failed=True, steps=steps, observation=observation, completes=completes)
+    # Processors see this name. It is spelled like the public tasks: pull_image, move_leader, upgrade_member.
+    name = next(iter(steps.values())).step.action.replace("-", "_")
+    arguments: dict[str, Any] = {"steps": steps, "observation": observation, "completes": completes}
+    return wave_hosts.run(task=_carry_out, name=name, on_failed=True, **arguments)
 
 
 def _carry_out(

@@ -1,7 +1,6 @@
 """Divides a plan into turns. A turn consists of the consecutive waves that disturb one member."""
 
-from collections.abc import Generator, Iterator, Sequence
-from itertools import takewhile
+from collections.abc import Generator, Sequence
 
 from nornir_etcd.apply.actions import FIRST_PARTS
 from nornir_etcd.apply.applied import Applied
@@ -10,7 +9,8 @@ from nornir_etcd.apply.stops import Stop
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.exchange import ACTIONS_WITH_ROLLBACK
-from nornir_etcd.plan.step import Plan, Step, Waves
+from nornir_etcd.plan.step import Plan, Step
+from nornir_etcd.report.model import StepStatus
 
 
 def list_in_turns(cluster: Cluster, plan: Plan) -> Generator[Stop, None, Applied]:
@@ -19,36 +19,21 @@ def list_in_turns(cluster: Cluster, plan: Plan) -> Generator[Stop, None, Applied
     turn = ""
     for index, wave in enumerate(plan.waves):
         host = turn_host(cluster, wave)
+        is_forecast = plan.is_forecast(index)
         if not host or host != turn:
-            yield stop_before(cluster, plan.waves[index:], "", applied)
-        if host:
-            yield stop_before(cluster, plan.waves[index:], host, applied)
+            yield Stop(waves=plan.waves[index:], applied=applied)
+        if host and not applied.leaves_out(host, is_forecast=is_forecast):
+            yield Stop(waves=plan.waves[index:], turn=host, applied=applied)
         turn = host
+        if applied.leaves_out(host, is_forecast=is_forecast):
+            applied.steps += (step_report(step, status=StepStatus.SKIPPED) for step in wave)
+            continue
         applied.steps += map(step_report, wave)
         if any(step.action in FIRST_PARTS for step in wave):
-            yield stop_within(cluster, plan.waves[index:], applied)
+            yield Stop(waves=plan.waves[index + 1 :], turn=host, applied=applied, is_waiting=True)
     if plan.waves:
-        yield Stop((), "", applied)
+        yield Stop(applied=applied, ends_round=True)
     return applied
-
-
-def stop_before(cluster: Cluster, waves: Waves, turn: str, applied: Applied) -> Stop:
-    """Return the stop before the first of these waves, within a member's turn or between two turns."""
-    due = takewhile(lambda wave: turn_host(cluster, wave) == turn, waves)
-    return Stop(tuple(action for wave in due for action in _actions_of(wave)), turn, applied)
-
-
-def stop_within(cluster: Cluster, waves: Waves, applied: Applied) -> Stop:
-    """Return the stop at which the first of these waves has written its members' definitions, and will await them."""
-    stop = stop_before(cluster, waves[1:], turn_host(cluster, waves[0]), applied)
-    return stop._replace(ahead=(Action.AWAIT_MEMBER, *stop.ahead))
-
-
-def _actions_of(wave: Sequence[Step]) -> Iterator[Action]:
-    for step in wave:
-        yield step.action
-        if step.action in FIRST_PARTS:
-            yield Action.AWAIT_MEMBER
 
 
 def turn_host(cluster: Cluster, wave: Sequence[Step]) -> str:

@@ -7,6 +7,7 @@ These invariants hold:
 
 - Before a wave disturbs a member that serves clients, the gate must allow it on a new observation.
 - After a step has failed or was refused, all later waves are reported as skipped.
+- After a runbook has skipped a member, only the turns of the other members still run.
 - A failed start, join or restore is rolled back if that is safe. Otherwise the step's error explains why it is not.
 - A signal stops the run between two waves. But a restore or recovery that has begun to stop members, or continues an
   unfinished one, runs to its end: the cluster does not serve in between.
@@ -25,6 +26,7 @@ observes and plans again.
 """
 
 from collections.abc import Generator, Sequence
+from functools import partial
 from itertools import takewhile
 
 from nornir_etcd.apply.applied import Applied
@@ -40,7 +42,7 @@ from nornir_etcd.apply.gate import (
 from nornir_etcd.apply.steps import ApplyContext, run_controller_step, run_host_steps, run_in_parts, step_report
 from nornir_etcd.apply.stops import Stop, run_to_end
 from nornir_etcd.apply.trial_start.first import first_start_refusal
-from nornir_etcd.apply.turns import changes_member, stop_before, stop_within, turn_host
+from nornir_etcd.apply.turns import changes_member, turn_host
 from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
@@ -128,30 +130,33 @@ def _run_waves(
     continues_restore = _continues_restore(context, cluster_state(cluster, observation))
     for index in indexes:
         wave = plan.waves[index]
-        if index == plan.horizon and not applied.has_ended:  # The later waves will be planned again.
-            break
-        due = plan.waves[index : plan.horizon]
+        due = plan.waves[index:]
+        is_forecast = plan.is_forecast(index)
+        if is_forecast and not applied.leaves_out("", is_forecast=True):  # The later waves will be planned again.
+            yield Stop(waves=due, applied=applied, ends_round=True, plans_again=True)
+            return
         host = turn_host(cluster, wave)
+        is_left_out = partial(applied.leaves_out, host, is_forecast=is_forecast)
         if not host or host != turn:
-            yield stop_before(cluster, due, "", applied)
+            yield Stop(waves=due, applied=applied)
         turn = host
         hosts = {step.host for step in wave if changes_member(step)}
         _stop_if_interrupted(context, applied)
-        if context.pause is not None and not applied.has_ended and changed_hosts and hosts - changed_hosts:
+        if context.pause is not None and not is_left_out() and changed_hosts and hosts - changed_hosts:
             is_declined = not context.pause(_pause_prompt(context, plan, wave))
             _stop_if_interrupted(context, applied)  # A signal ends the question, as if the answer were no.
             applied.stopped |= is_declined
-        if host and not applied.has_ended:
-            yield stop_before(cluster, due, host, applied)
+        if host and not is_left_out():
+            yield Stop(waves=due, turn=host, applied=applied)
         _stop_if_interrupted(context, applied)
-        if applied.has_ended:
+        if is_left_out():
             _record_not_started(context, wave, applied, StepStatus.SKIPPED)
             continue
         changed_hosts |= hosts
         applied.must_finish |= continues_restore or wave[0].action in _RESTORE_ACTIONS
         context.announce("wave-started", status="must-finish" if applied.must_finish else "")
         observation = yield from _run_wave(context, due, observation, applied)
-    yield Stop((), "", applied)
+    yield Stop(applied=applied, ends_round=True, plans_again=plan.again)
 
 
 def _continues_restore(context: ApplyContext, state: ClusterState) -> bool:
@@ -188,7 +193,7 @@ def _run_wave(
     elif wave[0].host:
         _announce_restarts(context, wave, observation)
         for _ in run_in_parts(context, wave, observation, applied):
-            yield stop_within(context.cluster, due, applied)
+            yield Stop(waves=due[1:], turn=turn_host(context.cluster, wave), applied=applied, is_waiting=True)
         # A user's task may have failed between the parts, which is no reason to roll a member back.
         failed_hosts = {step.host for step in applied.steps[-len(wave) :] if step.status is StepStatus.FAILED}
         if failed_hosts and wave[0].action in ACTIONS_WITH_ROLLBACK:

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from nornir_etcd.checks import plugins, preflight, restarting, unfinished, waivers
+from nornir_etcd.checks import plugins, preflight, restarting, runbook_files, unfinished, waivers
 from nornir_etcd.checks.certificates import authorities, exposure, flaws, served, transport
 from nornir_etcd.checks.data import backups, database, encryption
 from nornir_etcd.checks.deployment import apiserver, benchmark, drift, process, start, versions
@@ -35,5 +35,5 @@ DATA_CHECKS = (backups.check, encryption.check)
 SUBJECTS = (*HOST_CHECKS, *DEPLOYMENT_CHECKS, *MEMBER_CHECKS, *CERTIFICATE_CHECKS, *DATA_CHECKS, plugins.check)
 VERIFY_KINDS: tuple[Kind, ...] = (*(kind for subject in SUBJECTS for kind in subject.kinds), waivers.KIND)
 """All kinds of findings that `verify` reports, except those of other packages (`plugins.check.kinds`)."""
-KINDS: tuple[Kind, ...] = (*VERIFY_KINDS, *preflight.KINDS, *slowness.KINDS)
-"""All kinds of findings of `verify`, preflight and `diagnose`, except those of other packages."""
+KINDS: tuple[Kind, ...] = (*VERIFY_KINDS, *preflight.KINDS, *slowness.KINDS, runbook_files.KIND)
+"""All kinds of findings of `verify`, preflight, `diagnose` and `nightly`, except those of other packages."""

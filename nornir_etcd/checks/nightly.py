@@ -66,7 +66,7 @@ def reason_not_to_change(state: ClusterReport, parts: Sequence[ClusterReport]) -
     if state.stopped or state.exit_code:
         codes = next((problem.codes for problem in problems(state) if problem.counts), ())
         return f"the cluster is not well{f' ({codes[0]})' if codes else ''}"
-    return "an earlier part has failed" if any(part.stopped for part in parts) else ""
+    return "an earlier part has failed" if any(part.is_aborted for part in parts) else ""
 
 
 def _is_full(state: ClusterReport) -> bool:

@@ -20,15 +20,12 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from nornir_etcd.cli.interrupt import UNCHANGED, on_interrupt
-from nornir_etcd.engine.restraint import MAIN_SCRIPT, hold_dry_run
+from nornir_etcd.engine.restraint import begin_script, hold_dry_run
 
 if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 __all__ = ["script"]
-
-# Under `python FILE`, the import of `script` is the first chance to cover the commands that the file calls before it.
-hold_dry_run(sys.argv[1:])
 
 
 def script(runbook: Callable[..., Report]) -> None:
@@ -37,9 +34,9 @@ def script(runbook: Callable[..., Report]) -> None:
     Args:
         runbook: a runbook from `nornir_etcd`, or your own function with some of the same keywords.
     """
+    begin_script()
     on_interrupt(UNCHANGED)
-    MAIN_SCRIPT.has_called_script = True
-    hold_dry_run(sys.argv[1:])  # The file may have changed its arguments since the import.
+    hold_dry_run(sys.argv[1:])
     from nornir_etcd.cli.command import run_as_script  # noqa: PLC0415 - Ctrl-C must work while Typer loads
 
     run_as_script(runbook)

@@ -57,6 +57,13 @@ _CHANGING_COMMANDS = {
     "lab down",
 }
 """The commands without a report whose work is done even if their output is lost."""
+_FURTHER_OPTIONS = {
+    "executor": "--dask",
+    "accept_unknown": "--accept-unknown",
+    "skip_unfinished": "--skip-unfinished",
+    "yes": "--yes",
+}
+"""The options for the arguments that no built-in command has under the same name."""
 CONTEXT_SETTINGS = {"help_option_names": ["--help", "-h"]}
 """Typer's `context_settings` for `nornir-etcd` and for scripts."""
 
@@ -142,7 +149,7 @@ def run_app(app: typer.Typer) -> None:
     for warning in warnings:
         prompts.warn(warning)
     try:
-        with use_option_names({**option_names(), "executor": "--dask", "accept_unknown": "--accept-unknown"}):
+        with use_option_names(option_names() | _FURTHER_OPTIONS):
             app(words)
     except _RunbookExit:
         raise

@@ -62,9 +62,6 @@ class CommonOptions(NamedTuple):
             "FILE",
         ),
     ] = None
-    builtin: Annotated[bool, Option("Run the built-in runbook, even if you have changed its file in runbooks/.")] = (
-        False
-    )
     show_settings: Annotated[
         bool, Option("Only show the hosts' settings that differ from the defaults, and where they come from.")
     ] = False

@@ -10,12 +10,12 @@ import typer
 from nornir_etcd.cli.help import option_group
 from nornir_etcd.cli.options import CommonOptions
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.runbooks.arguments import Option, option_of
+from nornir_etcd.runbooks.arguments import Option, long_option, option_of
 from nornir_etcd.runbooks.catalogue import commands
 from nornir_etcd.util.lists import split_items
 
 REQUIRED_ARGUMENTS = (
-    {"filters": "hosts", "show_settings": "hosts", "ask_ca_passphrase": "dry_run", "builtin": "builtin"}
+    {"filters": "hosts", "show_settings": "hosts", "ask_ca_passphrase": "dry_run"}
     | dict.fromkeys(("endpoints", "cacert", "cert", "key", "lock", "quiet", "only_changes"), "ssh")
     | dict.fromkeys(("processes", "dask"), "executor")
 )
@@ -109,11 +109,10 @@ def _is_shared(parameter: Parameter) -> bool:
 
 def _option_spellings(parameter: Parameter) -> list[str]:
     """Return the names of an argument's option, the long one last."""
-    name = f"--{parameter.name.replace('_', '-')}"
     option = option_of(parameter.annotation)
-    if option is None or not option.name:
-        return [name]  # Without an explicit name, Typer would add a --no-... to each flag.
-    return [option.name] if option.name.startswith("--") else [option.name, name]
+    short = [option.name] if option and option.name and not option.name.startswith("--") else []
+    # Without an explicit name, Typer would add a --no-... to each flag.
+    return [*short, long_option(parameter.name, parameter.annotation)]
 
 
 def _is_on_by_default(parameter: Parameter) -> bool:

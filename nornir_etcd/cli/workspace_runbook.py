@@ -14,7 +14,7 @@ from nornir_etcd.cli.wrong_usage import write_usage_error
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.exit_codes import USAGE
 from nornir_etcd.runbooks.catalogue import commands
-from nornir_etcd.runbooks.custom.decorator import Runbook, in_place_of
+from nornir_etcd.runbooks.custom.decorator import Runbook, in_place_of, runbook
 from nornir_etcd.runbooks.custom.files.workspace_file import find_runbook_file, load_runbook
 from nornir_etcd.spelling import use_option_names
 
@@ -30,15 +30,21 @@ def workspace_runbooks(app: typer.Typer, words: Sequence[str]) -> dict[Runbook, 
     file = find_runbook_file(workspace, command) if command and workspace else None
     if command is None or workspace is None or file is None:
         return {}
+    if not {"--help", "-h"}.isdisjoint(words):  # Asking for help must not run a file.
+        return {command: in_place_of(command, runbook(_without_steps), file)}
     try:
         with use_option_names(option_names()):
-            runbook = in_place_of(command, load_runbook(file, workspace), file)
-        declared_options(runbook)  # This refuses a parameter that has the name of an option.
+            replacement = in_place_of(command, load_runbook(file, workspace), file)
+        declared_options(replacement)  # This refuses a parameter that has the name of an option.
     except InventoryError as error:
         # The text of the user's exception may quote a secret.
         write_usage_error(app, words, f"{file.path} cannot be run: see the command's output")
         exit_with_error(words, USAGE, str(error) if file.path in str(error) else f"{file.path}: {error}")
-    return {command: runbook}
+    return {command: replacement}
+
+
+def _without_steps(_run: object) -> None:
+    """Stand for the user's function in the help."""
 
 
 def _workspace_of(words: Sequence[str]) -> Path | None:

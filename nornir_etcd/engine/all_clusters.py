@@ -32,7 +32,7 @@ from nornir_etcd.engine.mistakes import check_access, common_refusal
 from nornir_etcd.engine.notebook import with_user
 from nornir_etcd.engine.options import FleetOptions, RunOptions
 from nornir_etcd.engine.restraint import begin_command, is_within_dry_run
-from nornir_etcd.engine.review import reports_if_different
+from nornir_etcd.engine.review import option_reports, reports_if_different
 from nornir_etcd.engine.workers import ProcessWorkers
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster
@@ -41,7 +41,7 @@ from nornir_etcd.report.exit_codes import INTERRUPTED, USAGE
 from nornir_etcd.report.fleet import MAX_FULL_REPORTS, shorten_report
 from nornir_etcd.report.model import ClusterReport, Report, Severity
 from nornir_etcd.report.problems import headline
-from nornir_etcd.report.reviewed_plan import reviewed_changes
+from nornir_etcd.report.reviewed_plan import option_differences, read_plan, reviews_in
 from nornir_etcd.util.threads import ThreadPool
 from nornir_etcd.workspace import templates, workspace_folder
 
@@ -98,6 +98,7 @@ def _run_clusters(command: Command, nr: Nornir, options: RunOptions, interruptio
         changes_hosts=command.changes_hosts and not dry_run,
         stores=StorePool(workspace),
         clusters=tuple(clusters),
+        salt=secrets.token_hex(16) if dry_run else "",
         id=secrets.token_hex(8),
     )
     selected = [cluster for cluster in clusters if any(host.name in run.scope for host in cluster.hosts)]
@@ -106,11 +107,12 @@ def _run_clusters(command: Command, nr: Nornir, options: RunOptions, interruptio
     }
     if _runs_in_process(fleet):  # Workers in other processes check their own key files.
         check_access(members_by_host, nr.config, ssh=options.ssh and all(cluster.declared for cluster in selected))
-    if options.plan is not None:
-        reviewed = reviewed_changes(options.plan, command.name, [cluster.name for cluster in selected])
+    plan = None if options.plan is None else read_plan(options.plan, command.name)
+    if plan:
+        reviewed = reviews_in(plan, [cluster.name for cluster in selected])
         # An offer would add steps that nobody has reviewed.
         options = options._replace(confirmations=options.confirmations._replace(offer=None))
-        run = run._replace(options=options, reviewed=reviewed)
+        run = run._replace(options=options, reviewed=reviewed, salt=plan.salt or secrets.token_hex(16))
     if command.surveys:
         run = run._replace(surveyed=command.surveys(nr, inventory, clusters, run.scope))
     names = waivers.subject_names(clusters)
@@ -123,10 +125,12 @@ def _run_clusters(command: Command, nr: Nornir, options: RunOptions, interruptio
         dry_run=dry_run,
         started_at=started,
         finished_at=started,
+        options=option_reports(options.given, run.salt) if dry_run else [],
+        salt=run.salt if dry_run else "",
         clusters=[],
     )
     reports: dict[str, ClusterReport] = {}
-    refused = _compare_with_plan(command, nr, inventory, selected, run) if run.reviewed else []
+    refused = _compare_with_plan(command, nr, inventory, selected, run, plan) if plan else []
     for result in refused or _run_on_executor(command, nr, inventory, selected, run):
         if fleet.results:
             fleet.results(_final_report(report, [result]))
@@ -174,15 +178,16 @@ def _runs_in_process(fleet: FleetOptions) -> bool:
     return fleet.executor is None or isinstance(fleet.executor, ThreadPoolExecutor)
 
 
-def _compare_with_plan(
-    command: Command, nr: Nornir, inventory: Inventory, clusters: list[Cluster], run: RunContext
+def _compare_with_plan(  # noqa: PLR0913, PLR0917 - those of `_run_on_executor`, and the plan
+    command: Command, nr: Nornir, inventory: Inventory, clusters: list[Cluster], run: RunContext, plan: Report
 ) -> list[ClusterReport]:
     """Make a silent dry run. Return the clusters' reports if it differs from the reviewed plan, and otherwise none."""
     fleet = FleetOptions(run.options.fleet.executor, while_waiting=run.options.fleet.while_waiting)
     options = run.options._replace(dry_run=True, events=None, pause=None, fleet=fleet)
     silent = run._replace(options=options, dry_run=True, changes_hosts=False)
     reports = _run_on_executor(command, nr.with_processors([]), inventory, clusters, silent)
-    return reports_if_different(clusters, run.reviewed, reports)
+    other_options = option_differences(plan.options, option_reports(options.given, run.salt))
+    return reports_if_different(clusters, run.reviewed, reports, other_options)
 
 
 def _run_on_executor(

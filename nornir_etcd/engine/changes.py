@@ -36,6 +36,7 @@ from nornir_etcd.apply.waves import JOIN_ACTIONS, apply_in_turns, plan_and_run_r
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.instructions import refusal_with_instructions
+from nornir_etcd.engine.interruption import STOPPED_NOTE
 from nornir_etcd.engine.lineage import record_start, with_empty_start_consent
 from nornir_etcd.engine.locking import LOCK_RETRY_SECONDS, hold_locks, refusal_for_hold
 from nornir_etcd.engine.preflight import Preflight, run_preflight
@@ -64,7 +65,6 @@ from nornir_etcd.report.reviewed_plan import unreviewed_refusals
 
 SETTLE_SECONDS = 3.0
 """Seconds to wait until the effect of a step is visible, or a leader election is over."""
-STOPPED_NOTE = "stopped between two steps, as requested; run the same command again to continue"
 
 
 @dataclass
@@ -77,7 +77,7 @@ class ChangeRunner:
         locks: the locks that the run has taken.
         recording: the record of its changes under these locks.
         confirmed: the kind and subject of each confirmation that the operator has given, so that none is asked twice.
-        is_stepwise: whether the caller may wait before any wave, and not only around the members' turns.
+        is_stepwise: whether the caller may run tasks or stop before any wave, so that no two waves may overlap.
     """
 
     command: Command
@@ -225,7 +225,7 @@ class ChangeRunner:
         try:
             progress = yield from self._apply_rounds(before, applied, recording)
             if not (applied.failed or progress.plan.refusals or progress.harm):
-                outcome = "stopped" if applied.stopped else "done"
+                outcome = "stopped" if applied.stopped or applied.skipped else "done"
         finally:
             recording.end(applied.steps, outcome)
         return progress
@@ -255,7 +255,7 @@ class ChangeRunner:
                 applied.add((yield from waves))
                 # This observation also has what the final checks need, which saves another round trip to the hosts.
                 situation = read_again(self.command, situation, facts)
-            if not planned.again or applied.has_ended:
+            if not planned.again or applied.has_ended or applied.skipped:
                 break
         notes = [*applied.notes, *lasting_notes([earlier for earlier, _ in history], planned, applied)]
         joins = [step for step in last_steps if step.host == applied.learner and step.action in JOIN_ACTIONS]
@@ -301,7 +301,7 @@ def _held_to_review(planned: Plan, situation: Situation, history: Iterable[tuple
     reviewed = situation.run.reviewed.get(name)
     if reviewed is None or any(changes_in(map(step_report, earlier.steps)) for earlier, _ in history):
         return planned
-    refusals = unreviewed_refusals(name, reviewed, changes_in(map(step_report, planned.steps)))
+    refusals = unreviewed_refusals(name, reviewed.changes | reviewed.left, changes_in(map(step_report, planned.steps)))
     return Plan(refusals=refusals) if refusals else planned
 
 

@@ -15,9 +15,9 @@ from nornir_etcd.checks.selection import Selection
 from nornir_etcd.engine.checks_list import added_kinds
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.context import RunContext
-from nornir_etcd.engine.isolation import is_within_dry_run
 from nornir_etcd.engine.one_cluster import run_command
 from nornir_etcd.engine.options import RunOptions
+from nornir_etcd.engine.restraint import is_within_dry_run
 from nornir_etcd.engine.scope import scope_of
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.state import ClusterState

@@ -4,6 +4,7 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import replace
+from functools import partial
 from typing import NamedTuple
 
 from nornir.core import Nornir
@@ -70,18 +71,22 @@ class ObservedMachine(NamedTuple):
         on_machine = (colocated._replace(state=state) for colocated, state in zip(self.tenants, states, strict=True))
         return self._replace(tenants=tuple(on_machine))
 
-    def question(self) -> Question:
-        """Run trial starts and look for other etcd processes. Return the gate's question: may the machine stop?"""
+    def question(self, *, judges_start: bool = True) -> Question:
+        """Run trial starts and look for other etcd processes. Return the gate's question: may the machine stop?
+
+        Without `judges_start`, it does not matter whether the machine's members would start again.
+        """
+        question_for = partial(_question, judges_start=judges_start)
         began = time.monotonic()
         trials = [
-            try_starts(colocated.nr, starts_to_try(_question(colocated, colocated.hosts[0])))
+            try_starts(colocated.nr, starts_to_try(question_for(colocated, colocated.hosts[0])))
             for colocated in self.tenants
         ]
         named_cluster, *other_clusters = (
             self.observed_again() if time.monotonic() - began > FRESH_SECONDS else self
         ).tenants
         neighbours = tuple(
-            replace(_question(colocated, colocated.hosts[0]), trials=results)
+            replace(question_for(colocated, colocated.hosts[0]), trials=results)
             for colocated, results in zip(other_clusters, trials[1:], strict=True)
         )
         state = named_cluster.state
@@ -91,11 +96,12 @@ class ObservedMachine(NamedTuple):
             etcds = run_on_hosts(named_cluster.nr, observe_other_etcds, hosts=[self.host], members=members)[self.host]
             hosts = state.observation.hosts | {self.host: replace(host, other_etcds=etcds)}
             state = cluster_state(state.cluster, replace(state.observation, hosts=hosts))
-        return replace(_question(named_cluster, self.host), state=state, trials=trials[0], neighbours=neighbours)
+        return replace(question_for(named_cluster, self.host), state=state, trials=trials[0], neighbours=neighbours)
 
 
-def _question(colocated: ColocatedCluster, host: str) -> Question:
-    return Question("machine", colocated.state, host, together=frozenset(colocated.hosts) - {host})
+def _question(colocated: ColocatedCluster, host: str, *, judges_start: bool) -> Question:
+    together = frozenset(colocated.hosts) - {host}
+    return Question("machine", colocated.state, host, together=together, judges_start=judges_start)
 
 
 def _observe_state(nr: Nornir, cluster: Cluster, *, ssh: bool) -> ClusterState:

@@ -12,8 +12,8 @@ from nornir_etcd.engine.options import RunOptions
 from nornir_etcd.engine.shared_reading import SharedReading
 from nornir_etcd.exceptions import RemoteError
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.report.changes import Change
 from nornir_etcd.report.events import Announcer
+from nornir_etcd.report.reviewed_plan import Review
 
 
 @cache
@@ -44,7 +44,8 @@ class RunContext(NamedTuple):
         stores: the pool of open backup stores.
         surveyed: the result of `Command.surveys`: an additional input for some clusters, by their names.
         clusters: all clusters of the inventory; empty on a worker.
-        reviewed: the changes that a reviewed plan allows, by cluster; empty without such a plan.
+        reviewed: what a reviewed plan allows, by cluster; empty without such a plan.
+        salt: the salt of the digests in a plan: that of the reviewed plan, or a new one in a dry run; otherwise empty.
         id: a random value that identifies the run in the hosts' history.
         shared: the reading that the parts of a job share on one cluster; None for a single command.
         job: the record that the parts of a job share on one cluster; None for a single command.
@@ -62,7 +63,8 @@ class RunContext(NamedTuple):
     stores: StorePool | None = None
     surveyed: Mapping[str, object] = {}
     clusters: tuple[Cluster, ...] = ()
-    reviewed: Mapping[str, frozenset[Change]] = {}
+    reviewed: Mapping[str, Review] = {}
+    salt: str = ""
     id: str = ""
     shared: SharedReading | None = None
     job: JobRecord | None = None

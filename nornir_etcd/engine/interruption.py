@@ -18,6 +18,7 @@ from nornir_etcd.util.signals import STOP_SIGNALS, VERIFY_ADVICE
 
 logger = logging.getLogger(__name__)
 
+STOPPED_NOTE = "stopped between two steps, as requested; run the same command again to continue"
 _DEFAULT_HANDLERS = dict.fromkeys(STOP_SIGNALS, signal.SIG_DFL) | {signal.SIGINT: signal.default_int_handler}
 
 

@@ -11,8 +11,6 @@ from nornir.core.plugins.runners import RunnerPlugin
 from nornir.core.state import GlobalState
 from nornir.core.task import AggregatedResult, Task
 
-from nornir_etcd.engine.restraint import is_within_dry_run as is_within_dry_run  # noqa: PLC0414
-from nornir_etcd.engine.restraint import users_code as users_code  # noqa: PLC0414
 from nornir_etcd.ssh.session import BEGUN_LOGIN, EtcdSsh, keep_session, usable_session
 from nornir_etcd.ssh.session import CONNECTION_NAME as SSH
 from nornir_etcd.util.threads import ThreadPool, in_this_context

@@ -50,13 +50,13 @@ class JobRecord:
         if self.begun is None:
             return
         outcome: Ending = "failed"
-        if report and not report.stopped:
-            outcome = "stopped" if self.is_stopped else "done"
+        if report and not report.is_aborted:
+            outcome = "stopped" if self.is_stopped or report.stopped else "done"
         record = self.begun.later(hosts_by_action(self.changed), outcome)
-        run_on_hosts(nr, _append, hosts=self.hosts, line=record.line())
+        run_on_hosts(nr, _append_record, hosts=self.hosts, line=record.line())
 
 
-def _append(task: Task, line: bytes) -> None:
+def _append_record(task: Task, line: bytes) -> None:
     if usable_session(task.host):  # A new login to a host that has failed would only delay the report.
         script = f"printf %s {shlex.quote(line.decode())} >>{HISTORY_FILE}"
         purpose = "record the end of the run"

@@ -30,6 +30,7 @@ class Confirmations(NamedTuple):
         offer: a function that asks whether to point the API servers at all members before their own member restarts.
         accept_empty: allow starting an empty cluster although it has backups.
         accept_loss: allow a restore or recovery after which a part of the data is missing or unusable.
+        yes: answer the questions of a user's runbook with yes. Otherwise, `ask` gets them.
     """
 
     accept_no_margin: bool = False
@@ -39,6 +40,7 @@ class Confirmations(NamedTuple):
     offer: Callable[[str], bool] | None = None
     accept_empty: bool = False
     accept_loss: bool = False
+    yes: bool = False
 
     def refusal(self, consent: Consent) -> Refusal | None:
         """Ask the operator for a confirmation if necessary. Return None if it is given, or else the refusal."""
@@ -70,6 +72,14 @@ _OPTIONS = {
     "loss": "accept_loss",
     "certificates": "repair",
 }
+
+
+def confirming_option(consent: Consent) -> str:
+    """Return the option of the command line that gives a confirmation in advance."""
+    if consent.kind == "restore":
+        return f"--confirm {consent.subject}"
+    name = _OPTIONS[consent.kind]
+    return "--yes" if name == "repair" else f"--{name.replace('_', '-')}"
 
 
 def _unconfirmed(consent: Consent, option: str) -> Refusal:
@@ -130,6 +140,18 @@ class FleetOptions(NamedTuple):
     while_waiting: Callable[[], None] = _do_nothing
 
 
+class GivenOption(NamedTuple):
+    """An option that the caller has passed, and that the real run of a plan needs again.
+
+    Attributes:
+        shown: the option as it is typed on the command line, with "..." in place of a value that may be secret.
+        compared: the value of a runbook's own option, as a text for its digest; empty for a built-in option.
+    """
+
+    shown: str
+    compared: str = ""
+
+
 class RunOptions(NamedTuple):
     """The options that all commands have in common, as the caller has passed them.
 
@@ -148,6 +170,7 @@ class RunOptions(NamedTuple):
         confirmations: what the operator has confirmed, and how to ask.
         findings: the findings to report.
         fleet: the options for many clusters.
+        given: the options that differ from their defaults, for a plan.
     """
 
     hosts: object = None
@@ -163,6 +186,7 @@ class RunOptions(NamedTuple):
     confirmations: Confirmations = Confirmations()
     findings: FindingFilter = FindingFilter()
     fleet: FleetOptions = FleetOptions()
+    given: tuple[GivenOption, ...] = ()
 
     def with_arguments(self, arguments: Mapping[str, Any]) -> RunOptions:
         """Return a copy with the options that `arguments` names. Overrides are merged. Other names are ignored."""

@@ -19,6 +19,7 @@ from nornir_etcd.checks.unfinished import with_unfinished
 from nornir_etcd.engine.absence import read_absence
 from nornir_etcd.engine.backup_ages import backup_lines, backup_report, start_reading_backups
 from nornir_etcd.engine.command import Command
+from nornir_etcd.engine.options import confirming_option
 from nornir_etcd.engine.situation import ClusterProgress, Situation
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import argument
@@ -46,7 +47,7 @@ def cluster_report(command: Command, progress: ClusterProgress) -> ClusterReport
     return run_to_end(check_and_report(command, progress))
 
 
-def check_and_report(command: Command, progress: ClusterProgress) -> Generator[Stop, None, ClusterReport]:
+def check_and_report(command: Command, progress: ClusterProgress) -> Generator[Stop, bool | None, ClusterReport]:
     """Like `cluster_report`, but yield before each topic's checks."""
     if progress.is_unsupported:
         command = command._replace(checks=(), notes=())
@@ -88,11 +89,17 @@ def check_and_report(command: Command, progress: ClusterProgress) -> Generator[S
         # Without an inventory, the peer ports are unknown.
         mesh=mesh(cluster, observation) if cluster.declared else [],
         setbacks=list(progress.incidents),
+        confirmations=_confirmations(progress) if is_only_planned else [],
         controls=cis.controls(situation.run.selection.controls, selected, situation.run.selection.left_out),
     )
     report = report.model_copy(update={"renewal_due_at": _renewal_due_at(report, situation, now)})
     report = with_harm(report, progress.harm)
     return command.adds_to_report(report, situation) if command.adds_to_report else report
+
+
+def _confirmations(progress: ClusterProgress) -> list[str]:
+    """Return the options with which the real run gets the confirmations that a dry run does not ask for."""
+    return list(dict.fromkeys(map(confirming_option, progress.plan.consents if progress.plan.steps else ())))
 
 
 def _restored_backup(situation: Situation) -> str:
@@ -128,15 +135,15 @@ def _read_backups_if_empty(situation: Situation) -> Situation:
     return situation
 
 
-def _final_findings(command: Command, situation: Situation) -> Generator[Stop, None, list[Finding]]:
+def _final_findings(command: Command, situation: Situation) -> Generator[Stop, bool | None, list[Finding]]:
     kinds = [kind for check in command.checks for kind in check.kinds]
     # The facts for the other checks were not read.
     unselected = frozenset(kind.code for kind in kinds if not situation.run.selection.selects(kind.code))
     evidence = replace(situation.evidence, left_out=unselected) if unselected else situation.evidence
     findings: list[Finding] = []
     for index, check in enumerate(command.checks):
-        yield Stop(command.checks[index:])
-        findings += check(evidence)
+        is_left_out = yield Stop(command.checks[index:])
+        findings += () if is_left_out else check(evidence)
     if situation.run.selection.check:
         findings += unchecked_findings(findings, kinds, evidence)
     situation.announce("verified")

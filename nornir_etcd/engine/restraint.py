@@ -17,6 +17,7 @@ DRY_RUN_OPTION = "--dry-run"
 _DRY_RUN_VARIABLE = "_NORNIR_ETCD_DRY_RUN"
 """Marks a process as a dry run. It is in the environment, because a spawned worker runs the script's top level too."""
 _IS_WITHIN_DRY_RUN: ContextVar[bool] = ContextVar("is_within_dry_run", default=False)
+_IS_WITHIN_RUNBOOK: ContextVar[bool] = ContextVar("is_within_runbook", default=False)
 _REFUSAL: ContextVar[str] = ContextVar("refusal", default="")
 
 
@@ -74,6 +75,18 @@ def is_within_dry_run() -> bool:
 
 
 @contextmanager
+def within_runbook() -> Iterator[None]:
+    """Make every command that a runbook calls the built-in one. Otherwise, deploy.py could call itself for ever."""
+    with _IS_WITHIN_RUNBOOK.set(True):
+        yield
+
+
+def is_within_runbook() -> bool:
+    """Return whether a runbook, or one of its tasks, has made this call."""
+    return _IS_WITHIN_RUNBOOK.get()
+
+
+@contextmanager
 def commands_refused(reason: str) -> Iterator[None]:
     """Make every command that this context calls raise `InventoryError(reason)`. Other threads are not affected."""
     with _REFUSAL.set(reason):
@@ -90,9 +103,23 @@ def begin_command() -> None:
     MAIN_SCRIPT.has_begun_command = True
 
 
-def _raise_if_refused() -> None:
+def begin_script() -> None:
+    """Let `script` take the command line over.
+
+    Raises:
+        InventoryError: a command is importing the file, so the command line is that command's.
+    """
+    _raise_if_importing()
+    MAIN_SCRIPT.has_called_script = True
+
+
+def _raise_if_importing() -> None:
     if reason := _REFUSAL.get():
         raise InventoryError(reason)
+
+
+def _raise_if_refused() -> None:
+    _raise_if_importing()
     if MAIN_SCRIPT.refusal:
         MAIN_SCRIPT.refused = InventoryError(MAIN_SCRIPT.refusal)
         raise MAIN_SCRIPT.refused

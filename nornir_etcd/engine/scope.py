@@ -89,11 +89,21 @@ class RunbookScope(RunScope):
 
     Attributes:
         turn_of: the host that the gate has allowed the task to disturb; empty if there is none.
+        reads: whether the runbook has promised that the task changes nothing.
     """
 
-    def __init__(self, inventory: Inventory, cluster: Cluster, overrides: Mapping[str, str], turn_of: str = "") -> None:
+    def __init__(
+        self,
+        inventory: Inventory,
+        cluster: Cluster,
+        overrides: Mapping[str, str],
+        turn_of: str = "",
+        *,
+        reads: bool = False,
+    ) -> None:
         super().__init__(inventory, overrides)
         self.turn_of = turn_of
+        self.reads = reads
         self._cluster = cluster
 
     def cluster_of(self, name: str) -> Cluster:

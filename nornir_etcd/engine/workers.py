@@ -143,10 +143,12 @@ class ProcessWorkers:
                 confirmed.repair,
                 confirm=None if callable(confirmed.confirm) else confirmed.confirm,
                 accept_empty=confirmed.accept_empty,
+                yes=confirmed.yes,
             ),
             scrapes={name: scrapes[name] for name in names if name in scrapes},
             lock_seconds=LOCK_SECONDS,
             fleet=FleetOptions(),
+            given=(),
         )
         plain = run._replace(
             options=options,
@@ -157,7 +159,7 @@ class ProcessWorkers:
             stores=None,
             surveyed={name: value for name, value in run.surveyed.items() if name == cluster.name},
             clusters=(),
-            reviewed={name: changes for name, changes in run.reviewed.items() if name == cluster.name},
+            reviewed={name: review for name, review in run.reviewed.items() if name == cluster.name},
         )
         site = site_of(self._inventory.hosts[cluster.members[0].name])
         checks = tuple(map(SUBJECTS.index, self._command.checks))

@@ -229,7 +229,7 @@ class Node:
         new_directories = top_directories - {*SYSTEM, *shared_directories()}
         emptied = shlex.join(["/etc/kubernetes", "/var/log/pods", "/run/lock", *empty_directories(), *new_directories])
         self.run(
-            "rm -rf /var/lib/etcd* /var/lib/nornir-etcd-history.* /var/backups/etcd* /var/lib/kubelet/pods && "
+            "rm -rf /var/lib/etcd* /var/lib/nornir-etcd-* /var/backups/etcd* /var/lib/kubelet/pods && "
             f"find {emptied} -mindepth 1 -delete && mkdir -m 700 /etc/kubernetes/manifests",
             timeout=WIPE_SECONDS,
         )

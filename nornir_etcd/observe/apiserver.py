@@ -42,14 +42,14 @@ def observe_readiness(nr: Nornir, observation: ClusterObservation) -> ClusterObs
         if isinstance(host.apiserver, ApiServerState) and host.apiserver.container and host.apiserver.container.running
     }
 
-    def ask(task: Task) -> tuple[bool | None, str]:
+    def read_readiness(task: Task) -> tuple[bool | None, str]:
         server = running[task.host.name]
         if not isinstance(server, apiserver.ApiServer):
             return None, f"{READINESS_UNKNOWN}: its manifest could not be read"
         with closing(Tunnel(task.host, task.nornir.config)) as tunnel:
             return query_readiness_on_host(task, tunnel, server)
 
-    answers = run_on_hosts(nr, ask, lambda _, error: (None, f"{READINESS_UNKNOWN}: {error.reason}"), running)
+    answers = run_on_hosts(nr, read_readiness, lambda _, error: (None, f"{READINESS_UNKNOWN}: {error.reason}"), running)
     return replace(
         observation,
         has_readiness=True,
@@ -107,12 +107,12 @@ def is_compacted_by_clients(nr: Nornir, state: ClusterState) -> bool:
     authentication on, etcd may refuse the compaction (etcd#8458).
     """
 
-    def ask(task: Task) -> bool | None:
+    def read_compaction_key(task: Task) -> bool | None:
         member = state.member(task.host.name)
         client = etcd_client(task.host, task.nornir.config, member)
         return is_compacted_by_apiserver(client, compacted_revision(state), timeout=member.settings.etcd_timeout)
 
-    answers = set(run_on_hosts(nr, ask, lambda *_: None, state.healthy).values()) - {None}
+    answers = set(run_on_hosts(nr, read_compaction_key, lambda *_: None, state.healthy).values()) - {None}
     return answers != {False}
 
 
@@ -122,12 +122,12 @@ def observe_leased_apiservers(nr: Nornir, state: ClusterState) -> Maybe[tuple[st
     Each keeps the key PREFIX/masterleases/ADDRESS with a lease of 15 s, whatever its --etcd-prefix is.
     """
 
-    def ask(task: Task) -> tuple[str, ...]:
+    def read_apiserver_leases(task: Task) -> tuple[str, ...]:
         member = state.member(task.host.name)
         client = etcd_client(task.host, task.nornir.config, member)
         keys = keys_with_short_leases(client, seconds=60, timeout=member.settings.etcd_timeout)
         addresses = (key.decode(errors="replace").partition("/masterleases/")[2] for key in keys)
         return tuple(sorted(map(printable, filter(None, addresses))))
 
-    answers = run_on_hosts(nr, ask, hosts=sorted(state.healthy)[:1])
+    answers = run_on_hosts(nr, read_apiserver_leases, hosts=sorted(state.healthy)[:1])
     return next(iter(answers.values()), Unknown("no member is healthy"))

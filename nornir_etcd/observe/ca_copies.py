@@ -27,10 +27,12 @@ def observe_ca_copies(
     lines = [ca.public_bytes(Encoding.PEM).decode().splitlines()[-3] for ca in cas]
     search = shell_call("grep", "-rlsF", *(word for line in lines for word in ("-e", line)))
     script = f"{search} {FOLDERS} | head -n {MAX_COPIES}"
-    return run_on_hosts(nr, _search, hosts=[member.name for member in cluster.members], cluster=cluster, script=script)
+    return run_on_hosts(
+        nr, _search_ca_copies, hosts=[member.name for member in cluster.members], cluster=cluster, script=script
+    )
 
 
-def _search(task: Task, cluster: Cluster, script: str) -> Maybe[tuple[str, ...]]:
+def _search_ca_copies(task: Task, cluster: Cluster, script: str) -> Maybe[tuple[str, ...]]:
     def read() -> tuple[str, ...]:
         deadline = cluster.member(task.host.name).settings.etcd_host_timeout
         answer = run_script(

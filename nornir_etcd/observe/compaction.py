@@ -16,13 +16,15 @@ from nornir_etcd.plan import space
 def with_compact_revisions(nr: Nornir, state: ClusterState) -> ClusterObservation:
     """Return the observation with the compact revisions, if maintenance may be due. They take dozens of small reads."""
 
-    def read(task: Task) -> int:
+    def read_compact_revision(task: Task) -> int:
         member = state.member(task.host.name)
         client = etcd_client(task.host, task.nornir.config, member)
         oldest = oldest_revision(client, timeout=member.settings.etcd_timeout)
         return oldest if oldest > 1 else 0
 
     endpoints = dict(state.observation.endpoints)
-    for name, revision in run_on_hosts(nr, read, hosts=state.healthy if space.may_need_room(state) else ()).items():
+    for name, revision in run_on_hosts(
+        nr, read_compact_revision, hosts=state.healthy if space.may_need_room(state) else ()
+    ).items():
         endpoints[name] = endpoints[name]._replace(compact_revision=revision)
     return replace(state.observation, endpoints=endpoints)

@@ -19,7 +19,7 @@ def borrow_from_hosts(nr: Nornir, cluster: Cluster, hosts: Mapping[str, HostObse
     """Let the connection to each member use the files of its host, or of another host if its own has none."""
     names = [name for name in hosts if uses_stored_files(nr.inventory.hosts[name], cluster.member(name))]
     lenders = [name for name in names if hosts[name].error is None]
-    answers = run_on_hosts(nr, _borrow, lambda *_: {}, lenders, cluster=cluster, observed=hosts)
+    answers = run_on_hosts(nr, _borrow_certificate, lambda *_: {}, lenders, cluster=cluster, observed=hosts)
     fallback = next(filter(None, answers.values()), None)
     for name in names:
         if files := answers.get(name) or fallback:
@@ -27,7 +27,7 @@ def borrow_from_hosts(nr: Nornir, cluster: Cluster, hosts: Mapping[str, HostObse
             disconnect(nr.inventory.hosts[name])
 
 
-def _borrow(task: Task, cluster: Cluster, observed: Mapping[str, HostObservation]) -> Result:
+def _borrow_certificate(task: Task, cluster: Cluster, observed: Mapping[str, HostObservation]) -> Result:
     member = MemberState.of(cluster.member(task.host.name), observed[task.host.name])
     files = borrow(task.host, task.nornir.config, member, present_layout(member), member.host.texts)
     return Result(task.host, result=files, severity_level=logging.DEBUG)

@@ -61,10 +61,12 @@ def observe_encryption(nr: Nornir, state: ClusterState, counts: Sequence[Encrypt
         {} if isinstance(sample, Unknown) else {server.host: _secrets_to_request(server, sample) for server in servers}
     )
 
-    def ask(task: Task) -> dict[str, bool]:
+    def try_decryption(task: Task) -> dict[str, bool]:
         return _request_secrets(task, state.member(task.host.name), secrets_by_host[task.host.name])
 
-    answers = run_on_hosts(nr, ask, lambda *_: {}, [host for host, values in secrets_by_host.items() if values])
+    answers = run_on_hosts(
+        nr, try_decryption, lambda *_: {}, [host for host, values in secrets_by_host.items() if values]
+    )
     return EncryptionState(tuple(server._replace(answers=answers.get(server.host, {})) for server in servers), sample)
 
 
@@ -76,7 +78,7 @@ def read_keys(nr: Nornir, state: ClusterState) -> tuple[ServerKeys, ...]:
     servers = {server.host: server for server in storing_servers(state)}
     salt = secrets.token_hex(16)
 
-    def read(task: Task) -> ServerKeys:
+    def read_server_keys(task: Task) -> ServerKeys:
         server = servers[task.host.name]
         script = config_script(server.path, salt)
         purpose = "read the API server's encryption configuration"
@@ -92,7 +94,7 @@ def read_keys(nr: Nornir, state: ClusterState) -> tuple[ServerKeys, ...]:
         return server._replace(config=config, is_outdated=_is_outdated(state.member(server.host), changed_at))
 
     unread = [host for host, server in servers.items() if server.config == NOT_READ]
-    results = run_on_hosts(nr, read, lambda host, reason: servers[host]._replace(config=reason), unread)
+    results = run_on_hosts(nr, read_server_keys, lambda host, reason: servers[host]._replace(config=reason), unread)
     return tuple((servers | results).values())
 
 
@@ -138,7 +140,7 @@ def _read_sample(
     rows = (*suspects, *(row for row in counts if row.resource == SECRETS and row not in suspects))
     examples = [value for value in map(StoredValue.of, rows) if any(server.serves(value) for server in servers)]
 
-    def read(task: Task) -> tuple[StoredValue, ...]:
+    def read_stored_values(task: Task) -> tuple[StoredValue, ...]:
         client = etcd_client(task.host, task.nornir.config, reader)
         timeout = reader.settings.etcd_timeout
         folders = list(dict.fromkeys(_sampled_resources(servers)))
@@ -154,7 +156,7 @@ def _read_sample(
             if head is not None
         )
 
-    sample: Maybe[tuple[StoredValue, ...]] = run_on_hosts(nr, read, hosts=[reader.name])[reader.name]
+    sample: Maybe[tuple[StoredValue, ...]] = run_on_hosts(nr, read_stored_values, hosts=[reader.name])[reader.name]
     return sample
 
 

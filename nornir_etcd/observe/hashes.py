@@ -161,7 +161,7 @@ def revision_to_hash_again(endpoints: Collection[EndpointObservation]) -> int | 
 def _with_denials(nr: Nornir, cluster: Cluster, endpoints: Endpoints) -> Endpoints:
     """Return the members that deny the controller a hash. That needs the role root, which even a reader can lack."""
 
-    def ask(task: Task) -> Denial | None:
+    def find_denial(task: Task) -> Denial | None:
         route = _route(task, cluster)
         return check_root_access(route.client(), route.certificate, timeout=route.timeout)
 
@@ -173,5 +173,5 @@ def _with_denials(nr: Nornir, cluster: Cluster, endpoints: Endpoints) -> Endpoin
         and endpoint.refusal is None
         and not isinstance(endpoint.read_seconds, Unknown)
     ]
-    denials = run_on_hosts(nr, ask, lambda *_: None, doubtful)
+    denials = run_on_hosts(nr, find_denial, lambda *_: None, doubtful)
     return {name: endpoints[name]._replace(refusal=denial) for name, denial in denials.items()}

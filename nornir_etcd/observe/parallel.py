@@ -32,8 +32,9 @@ def run_on_hosts(
     chosen = nr if hosts is None else nr.filter(filter_func=lambda host: host.name in hosts)
     if not chosen.inventory.hosts:
         return {}
-    results = chosen.run(task=task, on_failed=True, severity_level=logging.DEBUG, **arguments)
+    name = task.__name__.lstrip("_")  # Users' processors see it.
+    results = chosen.run(task=task, name=name, on_failed=True, severity_level=logging.DEBUG, **arguments)
     return {
-        name: on_error(name, Unknown(f"{name}: {result[0].exception}")) if result[0].failed else result[0].result
-        for name, result in results.items()
+        host: on_error(host, Unknown(f"{host}: {result[0].exception}")) if result[0].failed else result[0].result
+        for host, result in results.items()
     }

@@ -61,6 +61,7 @@ class FileChange(NamedTuple):
     owner: Account | None
     group: Account | None
     diff: str
+    hides_content: bool = False  # whether the diff leaves out or masks any of the new content
 
 
 def parse_mode(mode: object) -> int:
@@ -83,11 +84,12 @@ def plan_file(present: PresentFile | None, expected: ExpectedFile) -> FileChange
     """Return how to write a file, or None if it is as expected."""
     mode = _default_mode(present, expected) if expected.mode is None else expected.mode
     path = expected.path
+    hides_content = bool(_reason_to_hide(present, expected, mode)) or _has_passwords(expected.content)
     if present is None:
         accounts = {"owner": expected.owner, "group": expected.group}
         names = "".join(f", {kind} {account.name}" for kind, account in accounts.items() if account)
         lines = ["--- /dev/null", f"+++ {path} with mode {mode:04o}{names}", *_content_lines(None, expected, mode)]
-        return FileChange(mode, expected.owner, expected.group, "\n".join([*lines, ""]))
+        return FileChange(mode, expected.owner, expected.group, "\n".join([*lines, ""]), hides_content)
     lines = list(_account_lines(present, expected))
     if mode != present.mode:
         lines.append(f"mode {present.mode:04o} -> {mode:04o}")
@@ -96,7 +98,7 @@ def plan_file(present: PresentFile | None, expected: ExpectedFile) -> FileChange
     if not lines:
         return None
     diff = "\n".join([f"--- {path}", f"+++ {path}", *lines, ""])
-    return FileChange(mode, expected.owner or present.owner, expected.group or present.group, diff)
+    return FileChange(mode, expected.owner or present.owner, expected.group or present.group, diff, hides_content)
 
 
 def _default_mode(present: PresentFile | None, expected: ExpectedFile) -> int:
@@ -146,6 +148,10 @@ def _reason_to_hide(present: PresentFile | None, expected: ExpectedFile, mode: i
     if expected.secret is None and not common_bits & stat.S_IROTH:
         return "not all users may read the file; pass secret=False to see it"
     return ""
+
+
+def _has_passwords(content: FileContent) -> bool:
+    return any(mask_passwords(line) != line for line in content.start.decode().splitlines())
 
 
 def _is_text(content: bytes) -> bool:

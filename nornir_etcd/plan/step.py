@@ -90,6 +90,10 @@ class Plan(NamedTuple):
         lines = tuple(notes)
         return self._replace(notes=(*self.notes, *lines), lasting=(*self.lasting, *product(causes, lines)))
 
+    def is_forecast(self, index: int) -> bool:
+        """Whether the wave at this index lies beyond the horizon, so that it is planned again before it runs."""
+        return self.horizon is not None and index >= self.horizon
+
     @property
     def steps(self) -> tuple[Step, ...]:
         """All steps in order."""

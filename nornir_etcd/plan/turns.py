@@ -15,12 +15,12 @@ from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.plan.step import Step
 
 
-def next_host(state: ClusterState, pending: Sequence[str], cordoned: Collection[str] = ()) -> str:
+def next_host(state: ClusterState, pending: Sequence[str], begun: Collection[str] = ()) -> str:
     """Return whose turn is next: a member that is down, which costs no margin, then followers, the leader last.
 
-    A host that an earlier run has left `cordoned` precedes the other healthy ones, so that only one node is out of use.
+    A host whose turn an earlier run has `begun`, for example with a cordon, precedes the other healthy ones.
     """
-    return min(pending, key=lambda host: (host in state.healthy, host not in cordoned, host == state.leader))
+    return min(pending, key=lambda host: (host in state.healthy, host not in begun, host == state.leader))
 
 
 def keeps_its_lock(state: ClusterState) -> bool:

@@ -39,6 +39,8 @@ class Change(NamedTuple):
     action: str
     target: str
     diff: str
+    digest: str = ""
+    content_digest: str = ""
 
     def __str__(self) -> str:
         return f"{self.action} on {self.host}" if self.host else self.action
@@ -60,11 +62,16 @@ def changes_in(steps: Iterable[StepReport]) -> frozenset[Change]:
     for step in steps:
         is_change = is_pending(step) and not only_prepares(step)
         # An upgrade without its rehearsal is not done in the same way.
-        if is_change or step.action == Action.REHEARSE_UPGRADE:
-            host = "" if step.action in _ON_ANY_HOST else step.host
-            is_users = step.action in {TASK, REBOOT}
-            changes.add(Change(host, step.title, step.reason if is_users else step.target, step.diff))
+        if is_change or (step.action, step.status) == (Action.REHEARSE_UPGRADE, StepStatus.PLANNED):
+            changes.add(change_of(step))
     return frozenset(changes)
+
+
+def change_of(step: StepReport) -> Change:
+    """Return what a step changes if it runs."""
+    host = "" if step.action in _ON_ANY_HOST else step.host
+    target = (step.target or step.reason) if step.action in {TASK, REBOOT} else step.target
+    return Change(host, step.title, target, step.diff, step.digest, step.content_digest)
 
 
 def differences(reviewed: Collection[Change], present: Collection[Change]) -> list[str]:
@@ -84,7 +91,9 @@ def differences(reviewed: Collection[Change], present: Collection[Change]) -> li
 
 def _difference(former: Change, change: Change) -> str:
     if former.diff == change.diff:
-        return f"is for '{change.target}', and in the plan for '{former.target}'"
+        if former.target != change.target:
+            return f"is for '{change.target}', and in the plan for '{former.target}'"
+        return f"has other {'content' if former.digest == change.digest else 'arguments or code'} than in the plan"
     planned, lines = (Counter(_changed_lines(diff)) for diff in (former.diff, change.diff))
     # Sorting puts the lines that are added, with "+", first.
     if new := sorted(lines - planned):

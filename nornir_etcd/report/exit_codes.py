@@ -13,7 +13,7 @@ DAMAGED = 1
 USAGE = 2
 """Exit code for a usage or inventory error. Nothing was changed."""
 FAILED_OR_REFUSED = 3
-"""Exit code if a step failed or was refused."""
+"""Exit code if a step failed, was refused or was left undone."""
 REFUSED = 3
 """Exit code of `hosts` and `images`: a host key has changed, the user did not confirm, or a transfer failed."""
 UNREACHED = 4
@@ -29,7 +29,7 @@ ExitStyle = Literal["default", "nagios", "changes"]
 EXIT_CODES = {
     CRITICAL_FINDINGS: "critical findings",
     USAGE: "the run was aborted",
-    FAILED_OR_REFUSED: "a step failed or was refused",
+    FAILED_OR_REFUSED: "a step failed, was refused or was left undone",
     NOT_CHECKED: "a check could not run",
 }
 NAGIOS_WORDS = ("OK", "WARNING", "CRITICAL", "UNKNOWN")

@@ -41,7 +41,7 @@ LOOKS = {
     **dict.fromkeys(("ok", "unchanged", "done", "open"), "ok"),
     **dict.fromkeys(("changed", "planned", "advice"), "info"),
     **dict.fromkeys(("critical", "refused", "failed", "silent"), "critical"),
-    "warning": "warning",
+    **dict.fromkeys(("warning", "incomplete"), "warning"),
     "unknown": "unknown",
     "skipped": "dim",
     **dict.fromkeys(("error", "dpanic", "panic", "fatal"), "critical"),

@@ -11,7 +11,7 @@ from rich.text import Text
 
 STYLES = {
     **dict.fromkeys(("ok", "unchanged", "done", "open", "healthy"), "green"),
-    **dict.fromkeys(("warning", "changed"), "yellow"),
+    **dict.fromkeys(("warning", "changed", "incomplete"), "yellow"),
     **dict.fromkeys(("critical", "refused", "failed", "silent", "unhealthy", "no SSH"), "bold red"),
     **dict.fromkeys(("planned", "advice"), "cyan"),
     "unknown": "magenta",

@@ -6,6 +6,7 @@ from datetime import datetime
 
 from nornir_etcd.report.attributes import member_table
 from nornir_etcd.report.authority import authority_line
+from nornir_etcd.report.changes import is_pending
 from nornir_etcd.report.commands import WRAP_COLUMNS, command_parts, continued_lines
 from nornir_etcd.report.console import certificate_table, mesh_table
 from nornir_etcd.report.console_plan import steps_by_row
@@ -44,10 +45,20 @@ def to_markdown(report: ReportData) -> str:
     for cluster in report.clusters:
         is_plan = report.dry_run and cluster.objects is None
         blocks += _dry_run_blocks(cluster) if is_plan else _cluster_blocks(cluster, report.finished_at)
+    if options := _needed_options(report):
+        blocks.append(f"The real run needs these options: {', '.join(_code_span(printable(text)) for text in options)}")
     if code := exit_code(report):
         blocks.append(f"**exit code {code}:** {EXIT_CODES[code]}")
     blocks.append(escape(summary_line(report)))
     return "\n\n".join(blocks) + "\n"
+
+
+def _needed_options(report: ReportData) -> list[str]:
+    """Return the options of a dry run that has changes, and those that answer the questions of its real run."""
+    if not any(map(is_pending, report.plan)):
+        return []
+    confirmations = (option for cluster in report.clusters for option in cluster.confirmations)
+    return list(dict.fromkeys([*(option.option for option in report.options), *confirmations]))
 
 
 def escape(text: str) -> str:

@@ -7,7 +7,7 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.diff import FIGURE, differences, to_line
 from nornir_etcd.report.figures import moment
 from nornir_etcd.report.model import TASK, ClusterReport, Report, StepReport, StepStatus
-from nornir_etcd.report.parts import TEST_RESTORE_STEP
+from nornir_etcd.report.parts import RUNBOOK_FILE_CODE, TEST_RESTORE_STEP
 from nornir_etcd.util.escape import escape_controls
 
 REPEATING_RUNBOOKS = ("nightly", "backup create")
@@ -81,7 +81,12 @@ def _missed_work(cluster: ClusterReport) -> dict[str, str]:
     is_skipped = any(
         (step.action, step.status) == (TEST_RESTORE_STEP.action, StepStatus.SKIPPED) for step in cluster.plan
     )
-    return _failures(cluster) | ({"skipped": f"{cluster.name}: the test restore was skipped"} if is_skipped else {})
+    unusable = {finding.message: finding.message for finding in cluster.findings if finding.code == RUNBOOK_FILE_CODE}
+    return (
+        _failures(cluster)
+        | unusable
+        | ({"skipped": f"{cluster.name}: the test restore was skipped"} if is_skipped else {})
+    )
 
 
 def _problem_changes(before: Report, after: Report) -> Iterator[str]:

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from nornir_etcd.report.data.step import TEST_RESTORE_ACTION
+from nornir_etcd.report.data.step import REBOOT, TASK, TEST_RESTORE_ACTION
 from nornir_etcd.report.diagnosis.text import is_diagnosed
 from nornir_etcd.report.model import BackupReport, ClusterReport, Finding, Outcome, StepReport, StepStatus
 
@@ -17,6 +17,8 @@ TEST_RESTORE_STEP = StepReport(
     undo="none needed: nothing is changed on the hosts",
 )
 """The step that test-restores a backup. No planner creates it, because it needs no observation and no lock."""
+RUNBOOK_FILE_CODE = "runbook.file"
+"""The code of the finding that `nightly` cannot run a user's file. Each such night leaves a part of its work out."""
 
 
 def merge_reports(parts: Sequence[ClusterReport], state: ClusterReport, notes: Sequence[str]) -> ClusterReport:
@@ -36,6 +38,7 @@ def merge_reports(parts: Sequence[ClusterReport], state: ClusterReport, notes: S
         "error": "; ".join(dict.fromkeys(report.error for report in reports if report.error)),
         "setbacks": list(dict.fromkeys(incident for report in reports for incident in report.setbacks)),
         "runbook_files": [file for report in parts for file in report.runbook_files],
+        "confirmations": list(dict.fromkeys(option for report in parts for option in report.confirmations)),
         "usage": next((report.usage for report in parts if report.usage), None),
         "objects": [row for rows in objects for row in rows] if objects else None,
         "backup": _newest_backup(parts, state),
@@ -59,9 +62,11 @@ def _overall_outcome(reports: Sequence[ClusterReport]) -> Outcome:
     changed = any(report.changed for report in reports)
     if Outcome.FAILED in outcomes or (Outcome.REFUSED in outcomes and changed):
         return Outcome.FAILED
+    if stopped := [outcome for outcome in (Outcome.REFUSED, Outcome.INCOMPLETE) if outcome in outcomes]:
+        return stopped[0]
     if changed:
         return Outcome.CHANGED
-    return next((outcome for outcome in (Outcome.REFUSED, Outcome.PLANNED) if outcome in outcomes), Outcome.UNCHANGED)
+    return Outcome.PLANNED if Outcome.PLANNED in outcomes else Outcome.UNCHANGED
 
 
 def outcome_of_tasks(steps: Sequence[StepReport]) -> Outcome:
@@ -72,8 +77,17 @@ def outcome_of_tasks(steps: Sequence[StepReport]) -> Outcome:
     return Outcome.PLANNED if StepStatus.PLANNED in statuses else Outcome.CHECKED
 
 
+def is_one_command(parts: Sequence[ClusterReport]) -> bool:
+    """Return whether a runbook has run one command and no task of its own, so that this command's report is its own."""
+    if len(parts) != 1 or any(step.action in {TASK, REBOOT} for step in parts[0].plan):
+        return False
+    return bool(parts[0].members) or parts[0].is_retired
+
+
 def merge_runbook_reports(parts: Sequence[ClusterReport], notes: Sequence[str], *, reads_only: bool) -> ClusterReport:
     """Merge the parts of a user's runbook into a report with the latest members and each check's latest findings."""
+    if is_one_command(parts):
+        return parts[0].model_copy(update={"notes": [*parts[0].notes, *notes]})
     parts = _with_last_diagnosis(parts)
     state = next(part for part in reversed(parts) if part.members or part.is_retired)
     report = merge_reports(parts, state, notes)

@@ -46,7 +46,10 @@ EMPTY_HOSTS = "empty_hosts"
 """The evidence of that finding if there is no etcd on any host that could be read."""
 SPLIT_CODE = "cluster.split"
 """The code of the finding that two clusters run. It comes first: other findings may be about the wrong cluster."""
-URGENCY = ("failed", "refused", "critical", "unknown", "warning", "changed", "planned", "skipped", "unchanged", "ok")
+URGENCY = (
+    *("failed", "refused", "incomplete", "critical", "unknown", "warning"),
+    *("changed", "planned", "skipped", "unchanged", "ok"),
+)
 """The states of a cluster that `headline` returns, the most urgent first."""
 MAX_CLUSTER_NAMES = 4
 """The most clusters that a headline names. If there are more, it shows their number."""

@@ -5,6 +5,7 @@ from collections import Counter
 from typing import NamedTuple
 
 from nornir_etcd.report.data.cluster import ClusterData
+from nornir_etcd.report.data.step import TASK, StepReport
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.problems import member_names
 
@@ -49,8 +50,8 @@ def step_diffs(cluster: ClusterData, *, each_host: bool = False) -> list[StepDif
     """
     owners = {} if each_host else _members_by_address(cluster)
     groups: list[list[_HostDiff]] = []
-    for step in (step for step in cluster.plan if step.diff):
-        diff = _HostDiff(step.host or "controller", step.title, step.diff)
+    for step in filter(_text_to_review, cluster.plan):
+        diff = _HostDiff(step.host or "controller", step.title, _text_to_review(step))
         if group := next((group for group in groups if _are_alike(group[0], diff, owners)), None):
             group.append(diff)
         else:
@@ -64,6 +65,13 @@ def step_diffs(cluster: ClusterData, *, each_host: bool = False) -> list[StepDif
         )
         for group in groups
     ]
+
+
+def _text_to_review(step: StepReport) -> str:
+    """Return a step's diff. A user's task whose name stands in place of its command shows that command instead."""
+    if step.action == TASK and step.target:
+        return "$ " + "\n  ".join(step.target.strip().splitlines())
+    return step.diff
 
 
 class _HostDiff(NamedTuple):

@@ -153,7 +153,7 @@ def summary(report: ReportData, *, with_findings: bool = True) -> list[tuple[str
     if created := sum(row.state == "created" for cluster in report.clusters for row in cluster.objects or ()):
         changed = f", {plural(created, 'object')} created"
     if report.dry_run:
-        planned = sum(step.action != TASK or step.status is StepStatus.PLANNED for step in report.plan)
+        planned = sum(step.status is StepStatus.PLANNED for step in report.plan)
         nothing = ", nothing planned" if any(cluster.stopped for cluster in report.clusters) else ", nothing to change"
         changed = f", {plural(planned, 'step')} planned" if planned else nothing
     elif all(cluster.outcome is Outcome.CHECKED for cluster in report.clusters):

@@ -96,6 +96,7 @@ EventListener = Annotated[
         python="Called with each event: an `EventFile` of nornir_etcd.report.events, or your own function.",
     ),
 ]
+Builtin = Annotated[bool, Option("Run the built-in runbook, even if you have changed its file in runbooks/.")]
 AcceptDowntime = Annotated[bool, Option("Allow stopping a single-member cluster, or the last API server.")]
 Pause = Annotated[
     Callable[[str], bool] | None,
@@ -162,6 +163,12 @@ def names_backup(source: str | Path) -> bool:
 def option_of(annotation: Any) -> Option | None:
     """Return the option of an annotated argument; None if it has none."""
     return next((part for part in getattr(annotation, "__metadata__", ()) if isinstance(part, Option)), None)
+
+
+def long_option(name: str, annotation: Any) -> str:
+    """Return the long option of an argument on the command line."""
+    option = option_of(annotation)
+    return option.name if option and option.name.startswith("--") else f"--{name.replace('_', '-')}"
 
 
 def read_arguments(arguments: Mapping[str, Any], annotations: Mapping[str, Any]) -> dict[str, Any]:

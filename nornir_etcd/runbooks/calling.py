@@ -1,27 +1,28 @@
-"""The code that all command functions share: parsing and documenting their arguments, and calling the engine."""
+"""The code that all command functions share: choosing the runbook, and calling the engine."""
 
 from collections.abc import Callable, Collection, Mapping
 from functools import wraps
-from importlib import import_module
-from inspect import cleandoc, signature
-from typing import TYPE_CHECKING, Any, get_args
+from typing import TYPE_CHECKING, Any
 
-from nornir_etcd.engine.options import RunOptions, with_fields
-from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.runbooks.arguments import option_of, read_arguments
+from nornir_etcd.engine.options import RunOptions
+from nornir_etcd.engine.restraint import begin_command
+from nornir_etcd.runbooks.arguments import read_arguments
+from nornir_etcd.runbooks.describing import describe
+from nornir_etcd.runbooks.signatures import given_options, with_arguments
+
+# These load Nornir, or are only needed for a call. `--help` must be quick.
+lazy from nornir_etcd.engine.all_clusters import run_clusters
+lazy from nornir_etcd.runbooks.custom.decorator import in_place_of
+lazy from nornir_etcd.runbooks.custom.files.workspace_file import (
+    find_runbook_file,
+    load_runbook,
+    packaged_file,
+    workspace_of,
+)
+lazy from nornir_etcd.runbooks.custom.sequence import RunbookCall, run_runbook
 
 if TYPE_CHECKING:
-    from nornir.core import Nornir
-
-    from nornir_etcd.engine.command import Command
     from nornir_etcd.report.model import Report
-
-_RESULT = """Returns:
-    The report. It includes errors on hosts, which are not raised.
-
-Raises:
-    InventoryError: with every problem in the inventory.
-"""
 
 
 def builtin_command[**Arguments](
@@ -32,98 +33,41 @@ def builtin_command[**Arguments](
     Args:
         name: the command's words on the command line and in reports, such as "certs renew".
         extra_options: fields of `cli.options.CommonOptions` that it gets besides those that its arguments imply.
-        files: the files in a workspace's runbooks/ that can take its place on the command line, the preferred one
-            first. Each has the name of the command that its `options_of` must name.
+        files: the files in runbooks/ that the command runs, the preferred one first. Each has the name of the command
+            that its `options_of` must name.
     """
 
     def declare(function: Callable[Arguments, Report]) -> Callable[Arguments, Report]:
-        options = (*extra_options, "builtin") if files else extra_options
-        vars(function).update(command_name=name, extra_options=options, runbook_files=files)
-        return with_arguments(function)
+        vars(function).update(command_name=name, extra_options=extra_options, runbook_files=files)
+        command = with_arguments(function)
+        return _with_users_file(command) if files else command
 
     return declare
 
 
+def _with_users_file[**Arguments](builtin: Callable[Arguments, "Report"]) -> Callable[Arguments, "Report"]:
+    """Wrap a command so that it runs the workspace's file if the user has changed it. That file may add arguments."""
+
+    @wraps(builtin)
+    def command(*nornir: Any, **arguments: Any) -> Any:
+        is_declined = read_arguments({"builtin": arguments.get("builtin")}, builtin.__annotations__)["builtin"]
+        workspace = None if is_declined else workspace_of(nornir[0] if nornir else arguments.get("nr"))
+        file = workspace and find_runbook_file(workspace, command)
+        if not (workspace and file):
+            return builtin(*nornir, **arguments)
+        begin_command()  # A file that calls a command during its import must not be imported again for that.
+        return in_place_of(command, load_runbook(file, workspace), file)(*nornir, **arguments)
+
+    command.__annotations__ = builtin.__annotations__
+    return command
+
+
 def run(function: Callable[..., "Report"], arguments: Mapping[str, Any]) -> "Report":
-    """Run a command on the selected clusters. `arguments` has all arguments of its function, by name."""
-    from nornir_etcd.engine.all_clusters import run_clusters  # noqa: PLC0415 - loads Nornir
-
-    return run_clusters(_describe(function, arguments), arguments["nr"], RunOptions().with_arguments(arguments))
-
-
-def describe_call(function: Callable[..., "Report"], nr: "Nornir", /, **arguments: Any) -> "Command":
-    """Return the `Command` that `function(nr, **arguments)` would run, without running it.
-
-    Users' runbooks need this for `run.command(deploy, ...)`.
-
-    Raises:
-        InventoryError: the function is not a command, or an argument is invalid.
-    """
-    name = getattr(function, "__name__", repr(function))
-    if not hasattr(function, "command_name") or _builder(name) is None:
-        raise InventoryError(f"expected a command of nornir_etcd, such as nornir_etcd.deploy, found {name}")
-    if unknown := sorted(arguments.keys() - signature(function).parameters.keys()):
-        raise InventoryError(f"{name} has no argument {unknown[0]}; help(nornir_etcd.{name}) lists them")
-    call = signature(function).bind(nr, **read_arguments(arguments, function.__annotations__))
-    call.apply_defaults()
-    return _describe(function, call.arguments)
-
-
-def _builder(name: str) -> Any:
-    """Return `NAME_command` of `commands/NAME.py`; None for `usage`, which can run without a cluster."""
-    return getattr(import_module(f"nornir_etcd.runbooks.commands.{name}"), f"{name}_command", None)
-
-
-def _describe(function: Any, arguments: Mapping[str, Any]) -> "Command":
-    """Build a function's `Command`. A parameter of the builder gets the argument of its name, or is a planner's input.
-
-    Such an input is a named tuple, whose fields get the arguments of their names.
-    """
-    build = _builder(function.__name__)
-    values = {
-        name: arguments[name] if name in arguments else with_fields(parameter.annotation(), arguments)
-        for name, parameter in signature(build).parameters.items()
-    }
-    command: Command = build(**values)
-    return command._replace(name=function.command_name)
-
-
-def with_arguments[**Arguments](function: Callable[Arguments, "Report"]) -> Callable[Arguments, "Report"]:
-    """Wrap a runbook so that its arguments are parsed before each call.
-
-    For `help()`, the text of each `Option` moves from the signature into the docstring.
-    """
-    lines = ["Args:", "    nr: Nornir with the inventory."]
-    shown = signature(function)
-    parameters = []
-    for name, parameter in shown.parameters.items():
-        option = option_of(parameter.annotation)
-        annotation = parameter.annotation
-        if option:
-            lines.append(f"    {name}: {option.python or option.text}")
-            annotation = get_args(annotation)[0]
-            # The type stays a string, so that `--help` does not import Nornir.
-            annotation = getattr(annotation, "__forward_arg__", annotation)
-        parameters.append(parameter.replace(annotation=annotation))
-    function.__signature__ = shown.replace(parameters=parameters)  # type: ignore[attr-defined]  # help() reads it
-    function.__doc__ = "\n".join([cleandoc(function.__doc__ or ""), "", *lines, "", _RESULT])
-
-    @wraps(function)
-    def call(*nornir: Any, **arguments: Any) -> Any:
-        if nornir and hasattr(nornir[0], "nornir"):
-            return _not_a_task_result(nornir[0], function.__name__)
-        return function(*nornir, **read_arguments(arguments, function.__annotations__))
-
-    # The command line reads its options from the annotations. `wraps` only copies annotations that a
-    # `def` has made (PEP 749).
-    call.__annotations__ = function.__annotations__
-    return call
-
-
-def _not_a_task_result(task: Any, name: str) -> Any:
-    """Return a failed result for the mistake `nr.run(task=verify)`. Raising would make Nornir show a traceback."""
-    from nornir.core.task import Result  # noqa: PLC0415 - loads Nornir
-
-    line = f"{name} is a runbook for whole clusters, not a task; call `report = {name}(nr)`"
-    line += ", then `report.print()` or `print_result(report.results)`"
-    return Result(task.host, result=line, failed=True, exception=InventoryError(line))
+    """Run a built-in command, through the package's file if it has one. `arguments` has all those of its function."""
+    nr = arguments["nr"]
+    shared = {name: value for name, value in arguments.items() if name != "nr"}
+    shared["given"] = given_options(function, nr, arguments) if "plan" in arguments else ()
+    if file := packaged_file(function):
+        call = RunbookCall(file, {}, shared, reads_only="dry_run" not in arguments, options_of=function)
+        return run_runbook(call, vars(function)["command_name"], nr)
+    return run_clusters(describe(function, arguments), nr, RunOptions().with_arguments(shared))

@@ -4,6 +4,7 @@ from typing import TYPE_CHECKING
 
 from nornir_etcd.runbooks.arguments import (
     Batch,
+    Builtin,
     Canary,
     DryRun,
     EventListener,
@@ -33,6 +34,7 @@ def certs(
     plan: ReviewedPlan = None,
     repair: Repair = False,
     ask: Ask = None,
+    builtin: Builtin = False,
     canary: Canary = 0,
     batch: Batch = 0,
     max_failures: MaxFailures = 0,

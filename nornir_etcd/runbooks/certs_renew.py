@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Annotated
 from nornir_etcd.runbooks.argument_values import parse_days
 from nornir_etcd.runbooks.arguments import (
     Batch,
+    Builtin,
     Canary,
     DryRun,
     EventListener,
@@ -45,6 +46,7 @@ def certs_renew(
     force: Annotated[bool, Option("Also renew certificates that are not due.")] = False,
     repair: Repair = False,
     ask: Ask = None,
+    builtin: Builtin = False,
     canary: Canary = 0,
     batch: Batch = 0,
     max_failures: MaxFailures = 0,

@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Annotated
 from nornir_etcd.runbooks.arguments import (
     AcceptDowntime,
     Batch,
+    Builtin,
     Canary,
     DryRun,
     EventListener,
@@ -36,6 +37,7 @@ def certs_rotate_ca(
     clients_trust_new: Annotated[bool, Option("Confirm that all clients trust the new CA.")] = False,
     clients_use_new: Annotated[bool, Option("Confirm that all clients use certificates of the new CA.")] = False,
     force: Annotated[bool, Option("Replace a CA younger than 24 hours.")] = False,
+    builtin: Builtin = False,
     canary: Canary = 0,
     batch: Batch = 0,
     max_failures: MaxFailures = 0,

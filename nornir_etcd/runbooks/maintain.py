@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Annotated
 from nornir_etcd.runbooks.arguments import (
     SCHEDULER_OPTIONS,
     Batch,
+    Builtin,
     Canary,
     DryRun,
     EventListener,
@@ -37,6 +38,7 @@ def maintain(
     plan: ReviewedPlan = None,
     accept_downtime: AcceptPause = False,
     accept_restart: AcceptRestart = False,
+    builtin: Builtin = False,
     canary: Canary = 0,
     batch: Batch = 0,
     max_failures: MaxFailures = 0,

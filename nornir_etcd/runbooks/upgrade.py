@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Annotated
 from nornir_etcd.runbooks.arguments import (
     AcceptDowntime,
     Batch,
+    Builtin,
     Canary,
     DryRun,
     EventListener,
@@ -50,6 +51,7 @@ def upgrade(
         bool, Option("Do not try the new release on copies first, for example if a disk has no space for one.")
     ] = False,
     offer: Offer = None,
+    builtin: Builtin = False,
     canary: Canary = 0,
     batch: Batch = 0,
     max_failures: MaxFailures = 0,

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Literal
 
 from nornir_etcd.runbooks.argument_values import lower_case, parse_words
-from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Option, Overrides, Results, Ssh
+from nornir_etcd.runbooks.arguments import Builtin, EventListener, Hosts, OnExecutor, Option, Overrides, Results, Ssh
 from nornir_etcd.runbooks.calling import builtin_command, run
 
 if TYPE_CHECKING:
@@ -45,6 +45,7 @@ def verify(
     last: Annotated[
         "Report | None", Option("", python="An earlier report. The disks are then measured from that run to this one.")
     ] = None,
+    builtin: Builtin = False,
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,

@@ -99,6 +99,7 @@ BY_HAND = {
     "member.unlisted": "only the user of --endpoints knows the other addresses",
     "peer.mesh": NETWORK,
     "peer.unreachable": NETWORK,
+    "runbook.file": "only its author knows what the file was meant to do",
     "tls.missing": "people decide whether to set up TLS, and change all clients for it",
     "tls.open.client": "people know which clients use the open URL, and give them certificates",
     "tls.open.peer": "people decide whether to set up TLS between the members",

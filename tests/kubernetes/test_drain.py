@@ -15,8 +15,9 @@ import yaml
 
 import nornir_etcd
 from nornir_etcd import Run, runbook
+from nornir_etcd.apply.hosts.turn_marker import TURN_MARKERS
 from nornir_etcd.apply.nodes.marker import MARKER
-from nornir_etcd.engine.changes import STOPPED_NOTE
+from nornir_etcd.engine.interruption import STOPPED_NOTE
 from nornir_etcd.lab.provision import PAUSE_IMAGE
 from nornir_etcd.model.node import CORDON_ANNOTATION
 from nornir_etcd.report.data.step import AWAIT_APISERVER
@@ -69,7 +70,7 @@ def plane(shared_plane: Plane, monkeypatch: pytest.MonkeyPatch) -> Plane:
     plane.kubectl("delete deployments,daemonsets,poddisruptionbudgets,pods --all")
     plane.kubectl(f"uncordon {' '.join(HOSTS)}")
     plane.kubectl(f"annotate nodes --all {CORDON_ANNOTATION}-")
-    plane.lab.each(lambda node: node.run(f"rm -f {MARKER} /etc/outdated /run/nornir-etcd-patch"))
+    plane.lab.each(lambda node: node.run(f"rm -f {MARKER} {TURN_MARKERS}/* /etc/outdated /run/nornir-etcd-patch"))
     return plane
 
 
@@ -243,7 +244,7 @@ def test_after_a_failed_task_the_node_stays_cordoned_until_the_same_runbook_has_
     assert Mentions("host-2", "kubectl uncordon node-2") in failed["notes"]
     assert Mentions("host-2", "`service`") in call(plane, other)["notes"]
     assert Mentions("host-2", "`service`") in call(plane, hosts=["host-1"], done="host-1")["notes"]
-    assert steps(call(plane, done="host-2", dry_run=True)) == ["uncordon planned"]
+    assert steps(call(plane, done="host-2", skip_unfinished=True, dry_run=True)) == ["uncordon planned"]
     assert cordoned(plane) == ["node-2"]
 
     continued = call(plane, hosts=["host-1", "host-2"])
@@ -254,7 +255,7 @@ def test_after_a_failed_task_the_node_stays_cordoned_until_the_same_runbook_has_
 
 def test_a_host_that_is_done_is_uncordoned_before_the_next_drain(plane: Plane) -> None:
     assert steps(call(plane, command="false"))[-1:] == ["shell failed"]
-    continued = call(plane, hosts=["host-1", "host-2"], done="host-2")
+    continued = call(plane, hosts=["host-1", "host-2"], done="host-2", skip_unfinished=True)
     cordons = [step["id"] for step in continued["plan"] if step["id"].endswith("cordon")]
     assert cordons == ["host-2/uncordon", "host-1/cordon", "host-1/uncordon"]
     assert_only_cordoned(plane)
@@ -264,7 +265,7 @@ def test_a_cordon_that_an_administrator_has_set_since_stays(plane: Plane) -> Non
     assert steps(call(plane, command="false"))[-1:] == ["shell failed"]
     plane.kubectl("uncordon node-2")
     plane.kubectl("cordon node-2")
-    assert step(call(plane, done="host-2"), "uncordon")["changed"] is False
+    assert step(call(plane, done="host-2", skip_unfinished=True), "uncordon")["changed"] is False
     assert_only_cordoned(plane, "node-2")
 
 
@@ -295,7 +296,7 @@ def test_a_node_that_is_not_ready_is_not_uncordoned(plane: Plane) -> None:
     plane.lab.run("node-2", "systemctl stop kubelet")
     try:
         plane.kubectl("wait node/node-2 --for condition=Ready=Unknown --timeout 300s")
-        failed = call(plane, done="host-2", overrides={"etcd_start_timeout": "10"})
+        failed = call(plane, done="host-2", skip_unfinished=True, overrides={"etcd_start_timeout": "10"})
     finally:
         plane.lab.run("node-2", "systemctl start kubelet")
     assert step(failed, "uncordon")["error"] == Mentions("node-2", "Ready")
@@ -378,10 +379,12 @@ def test_a_turn_of_a_plan_drains_and_is_continued(plane: Plane) -> None:
         for member in run.plan(nornir_etcd.upgrade).one_at_a_time():
             member.drain()
             member.apply()
-            member.read(task=shell, command=f"test {member.name} != host-2")
+            member.read(task=shell, command=f"test {member.name} != {broken}")
 
+    broken = "host-2"
     failed = call(plane, upgrade, hosts=None, to=plane.next_release)
     assert steps(failed) == ["cordon", "drain", "upgrade-member", "shell failed"]
     assert cordoned(plane) == ["node-2"]
-    assert steps(call(plane, upgrade, hosts=None, to=plane.next_release)) == ["uncordon"]
+    broken = "none"
+    assert steps(call(plane, upgrade, hosts=None, to=plane.next_release)) == ["drain", "shell", "uncordon"]
     assert_only_cordoned(plane)

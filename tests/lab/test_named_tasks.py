@@ -12,6 +12,7 @@ import pytest
 
 import nornir_etcd
 from nornir_etcd import tasks
+from nornir_etcd.apply.hosts.turn_marker import TURN_MARKERS
 from nornir_etcd.apply.locks.cluster import cluster_locks
 from nornir_etcd.plan.desired import Renewal
 from nornir_etcd.workspace import create_workspace
@@ -84,7 +85,8 @@ def test_each_name_runs_its_steps_and_own_tasks_run_between_any_two(workspace):
         *("issue-certificate", "after-issue_certificate", "issue-apiserver", "after-issue_apiserver"),
         *("pull-image", "after-pull_image", "prepare-member", "after-place_files"),
         *("place-apiserver-files", "after-place_apiserver_files"),
-        *("after-write_manifest", "start-member", "after-await_member", "after-check_cluster"),
+        *("after-write_manifest", "start-member", "after-await_member", "after-promote_member"),
+        *("after-join_member", "after-check_cluster"),
     ]
     assert sorted(labels(planned)) == sorted(labels(first))
     assert (first.report["runbook"], first.cluster["runbook_files"]) == ("deploy", ["runbooks/deploy.py"])
@@ -143,17 +145,13 @@ def test_a_task_that_fails_before_the_wait_rolls_no_member_back(workspace):
     assert [member["healthy"] for member in run.cluster["members"]] == [True] * 3
 
 
-def test_a_wrong_order_changes_nothing_and_steps_without_a_name_still_run(workspace):
+def test_a_new_cluster_does_not_start_unless_that_is_named(workspace):
     text = shipped("deploy")
-    save(workspace, "deploy", text.replace("    plan.apply(check_cluster)", "    plan.apply(pull_image)"))
-    refused = workspace.deploy(code=3)
-    assert refused.cluster["refusals"] == [Mentions("deploy.py line ", "pull_image", "before", lines=1)]
-    assert (refused.cluster["plan"], (workspace.directory / "certs").exists()) == ([], False)
-
     body = text[text.index("    # Sign") : text.index("\n\nif __name__")]
     save(workspace, "deploy", text.replace(body, "    plan.apply(pull_image)\n"))
-    assert workspace.deploy().findings("cluster.quorum", "ok")
-    assert len(workspace.deploy(*RESTART).steps("replace-manifest")) == 3
+    run = workspace.deploy(code=3)
+    assert run.out.splitlines()[0] == Mentions("INCOMPLETE", "start-member on node-1, node-2, node-3")
+    assert [workspace.lab.run(node, f"ls {MANIFEST}", check=False).returncode != 0 for node in NODES] == [True] * 3
 
 
 def with_balancer(workspace, work):
@@ -187,14 +185,28 @@ def test_clean_up_runs_after_a_failure(running, work):
     assert (out_of_service(running.lab), running.containers()) == ([], before)
 
 
-def test_in_a_run_without_a_failure_the_member_is_awaited_after_its_clean_up(running):
+def test_the_manuals_loop_runs_its_harmless_tasks_without_a_wait(running):
     with_balancer(running, "pass")
     run = running.deploy(*RESTART)
-    assert labels(run)[:5] == ["shell", "await-member", "replace-manifest", "shell", "await-member"]
+    assert labels(run)[:4] == ["shell", "replace-manifest", "smoke test", "shell"]
     assert out_of_service(running.lab) == []
 
 
-def test_clean_up_that_the_gate_refuses_still_runs_and_no_further_turn_does(running):
+def test_a_failed_smoke_test_is_repeated_before_another_member_restarts(running):
+    with_balancer(running, "pass")
+    path = running.directory / "runbooks/deploy.py"
+    path.write_text(path.read_text().replace("pgrep -x etcd", "test ! -e /run/begun"))
+    running.lab.run("node-1", "touch /run/begun")
+    running.deploy(*RESTART, code=3)
+    before = running.containers()
+    assert labels(running.deploy(*RESTART, code=3))[:2] == ["shell", "smoke test"]
+    assert running.containers() == before
+    running.lab.run("node-1", "rm /run/begun")
+    assert [step["host"] for step in running.deploy(*RESTART).steps("replace-manifest")] == ["node-2", "node-3"]
+    assert [running.lab.run(node, f"ls {TURN_MARKERS}").stdout for node in NODES] == [""] * 3
+
+
+def test_harmless_clean_up_runs_while_another_member_is_down_and_no_further_turn_does(running):
     with_balancer(running, "pass")
     path = running.directory / "runbooks/deploy.py"
     wait = WAIT.replace("member.run", "member.read")
@@ -204,8 +216,8 @@ def test_clean_up_that_the_gate_refuses_still_runs_and_no_further_turn_does(runn
     running.lab.kill("node-2")
     running.lab.run("node-1", "touch /run/continue")
     run = running.finish(process)
-    assert (run.code, bool(run.cluster["refusals"])) == (3, True), run.out + run.err
-    assert [step["status"] for step in run.steps("replace-manifest")] == ["done", "skipped", "skipped"]
+    assert run.code == 3, run.out + run.err
+    assert [step["host"] for step in run.steps("replace-manifest") if step["status"] == "done"] == ["node-1"]
     assert running.lab.run("node-1", "ls /run/etcd-maintenance", check=False).returncode
     assert running.lab.run("node-3", "crictl ps -q --name '^etcd$' --state Running").stdout.strip() == before
 
@@ -366,7 +378,7 @@ def test_clean_up_runs_after_ctrl_c_even_if_no_exception_is_under_way(running, i
     with_balancer(running, WAIT)
     if is_last:
         path = running.directory / "runbooks/deploy.py"
-        path.write_text(path.read_text().replace(indent(TURN, "    "), ""))
+        path.write_text(re.sub(r" +member.(apply|read)\(.*\n", "", path.read_text()))
     before = running.containers()
     process = start_and_wait(running)
     process.send_signal(signal.SIGINT)
@@ -425,8 +437,9 @@ def test_nightly_runs_the_files_also_on_a_worker_and_saves_its_backup_if_one_is_
     save(workspace, "certs", f"{shipped('certs')}\nraise SystemExit(0)\n")
     due_again = ("--without", "prove", "--set", "etcd_cert_days=1600", "--set", "etcd_renew_days=900")
     broken = workspace.run("nightly", *due_again)
-    assert (broken.code, labels(broken)) == (3, ["save-backup"]), broken.out
-    assert broken.cluster["error"] == Mentions("certs.py: line ", "--builtin", lines=1)
+    assert (broken.code, labels(broken)) == (1, ["save-backup"]), broken.out
+    (finding,) = broken.findings("runbook.file", "critical")
+    assert finding["message"] == Mentions("certs.py: line ", "--builtin", lines=1)
     built_in = workspace.run("nightly", *due_again, "--builtin")
     assert (built_in.code, built_in.cluster["runbook_files"], len(built_in.steps("place-files"))) == (0, [], 3)
 
@@ -441,14 +454,18 @@ def test_the_files_work_on_a_cluster_of_another_tool(systemd_lab, tmp_path):
     assert len(workspace.deploy(*RESTART).steps("replace-manifest")) == 3
 
 
-def test_a_host_joins_at_the_end_of_the_loop(workspace):
+def test_a_host_joins_with_its_name(workspace):
     workspace.inventory(data=SETTINGS, hosts={"node-2": None, "node-3": None})
     save(workspace, "deploy", with_marks("deploy", "read"))
     workspace.deploy()
     workspace.inventory(data=SETTINGS)
     run = workspace.deploy()
     assert [member["healthy"] for member in run.cluster["members"]] == [True] * 3
-    assert labels(run).index("after-await_member") < labels(run).index("add-learner")
+    assert (
+        labels(run).index("after-promote_member")
+        < labels(run).index("add-learner")
+        < labels(run).index("after-join_member")
+    )
 
 
 def test_the_manuals_script_deploys_with_plain_nornir_and_never_creates_a_second_ca(workspace):

@@ -39,6 +39,7 @@ def own(run):
     for member in run.plan(deploy).one_at_a_time():
         member.run(task=shell, command="systemctl stop etcd; sleep {LEASE_SECONDS + 2}")
         member.run(task=shell, command="systemctl start etcd")
+        member.apply()
 
 script(own)
 """

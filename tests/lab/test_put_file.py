@@ -26,7 +26,7 @@ from nornir_etcd.tasks import etcd_status, put_file, shell
 @runbook
 def tune(run: Run) -> None:
     run.read(task=etcd_status)
-    run.on_all_hosts(task=put_file, path="/etc/tune/token", text="new-s3cret", secret=True, owner="nobody")
+    run.on_all_hosts(task=put_file, path="/etc/tune/token", file="token", secret=True, owner="nobody")
     for member in run.one_at_a_time():
         member.read(task=shell, command="df -h /var")
         if member.run(task=put_file, path="/etc/tune/config", template="config.j2").changed:
@@ -52,6 +52,7 @@ def test_files_are_planned_and_written_once_and_no_secret_is_shown(
     workspace.deployed()
     log_in_with_sudo(users, monkeypatch)
     (workspace.directory / "tune.py").write_text(RUNBOOK)
+    (workspace.directory / "token").write_text("new-s3cret")
     (workspace.directory / "config.j2").write_text(
         "{{ etcd_name }} {{ cluster.members | length }} {{ etcd_start_timeout }}\n"
     )
@@ -59,14 +60,17 @@ def test_files_are_planned_and_written_once_and_no_secret_is_shown(
         "node-1", "mkdir /etc/tune; echo old-s3cret >/etc/tune/token; echo old >/etc/tune/config; chmod 644 /etc/tune/*"
     )
 
-    def tune(*words: str) -> Run:
+    def tune(*words: str, code: int = 0) -> Run:
         options = ("--set", "etcd_start_timeout=99", "--output", "report.json")
         run = workspace.finish(workspace.launch(sys.executable, "tune.py", *options, *words))
-        assert run.code == 0, run.out + run.err
+        assert run.code == code, run.out + run.err
         assert "s3cret" not in users.told(run)
         return run
 
-    assert tune("--dry-run").out == Mentions("-old", "+node-1 3 99", "reload")
+    assert tune("--dry-run", "--output", "plan.json").out == Mentions("-old", "+node-1 3 99", "reload")
+    (workspace.directory / "token").write_text("other-s3cret")
+    assert tune("--plan", "plan.json", code=3).out == Mentions("/etc/tune/token", "plan")
+    (workspace.directory / "token").write_text("new-s3cret")
     assert users.lab.run("node-1", "cat /etc/tune/config").stdout == "old\n"
     assert len(tune("--processes", "1").out.splitlines()) < 35
     written = users.lab.run("node-2", "cd /etc/tune; stat -c '%a %U' . *; cat *").stdout

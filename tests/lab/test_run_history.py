@@ -51,7 +51,7 @@ def in_parts(run, end: str = ""):
     if end == "between parts":
         wait(end)
     for member in run.one_at_a_time():
-        break
+        pass
 
 
 if __name__ == "__main__":

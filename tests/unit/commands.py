@@ -9,8 +9,8 @@ from nornir.core.inventory import Hosts, Inventory
 
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.planner import plan
-from nornir_etcd.runbooks.calling import describe_call
 from nornir_etcd.runbooks.catalogue import commands
+from nornir_etcd.runbooks.describing import describe_call
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -59,7 +59,7 @@ def check_files_writable(
 def unwritable_refusals(nr: Nornir, scripts: Mapping[str, str]) -> list[Refusal]:
     """Run a script with `can_write` of obstacles.sh on each of these hosts, and return a refusal for each line."""
     refusals = []
-    for host, lines in run_on_hosts(nr, _ask, hosts=scripts, scripts=scripts).items():
+    for host, lines in run_on_hosts(nr, _find_unwritable, hosts=scripts, scripts=scripts).items():
         if isinstance(lines, Unknown):
             refusals.append(
                 Refusal("file.unwritable", host, f"it is not known whether its files can be written: {lines.reason}")
@@ -106,7 +106,7 @@ def _check_commands(member: MemberState, action: Action, text: str) -> Iterator[
             yield shell_call("can_write", path, str(CERTIFICATE_BYTES))
 
 
-def _ask(task: Task, scripts: Mapping[str, str]) -> Maybe[list[str]]:
+def _find_unwritable(task: Task, scripts: Mapping[str, str]) -> Maybe[list[str]]:
     script = f"{load_scripts('ssh/obstacles.sh')}\n{scripts[task.host.name]}"
     run = partial(run_script, task.host, task.nornir.config, script, deadline=PUSH_DEADLINE_SECONDS)
     completed = read_or_unknown(lambda: run(purpose="check that etcd's files can be written"))

@@ -38,7 +38,8 @@ def shell(  # noqa: PLR0913 - all but the first two are keywords
             shows it, unless you pass `hide_output=True`.
         timeout: seconds until the command and its children get SIGTERM, and five seconds later SIGKILL.
         sudo: run it as root. Otherwise it runs as the user that logs in.
-        changes: whether it may change the host. If so, a dry run does not run it.
+        changes: whether it may change the host. If so, a dry run does not run it. Under a runbook's `read`, the
+            default is False.
         accept: the exit codes that mean success.
 
     Returns:

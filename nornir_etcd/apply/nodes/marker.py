@@ -31,10 +31,10 @@ def remove_marker(nr: Nornir, host: str, runbook: str) -> None:
 def read_markers(nr: Nornir, hosts: Sequence[str]) -> dict[str, Maybe[str]]:
     """Return the runbook that each host's file names; empty if it has no such file."""
 
-    def read(task: Task) -> Maybe[str]:
+    def read_cordon_marker(task: Task) -> Maybe[str]:
         return read_or_unknown(lambda: _run(nr, task.host.name, f"[ ! -e {MARKER} ] || head -c 255 {MARKER}", "read"))
 
-    return run_on_hosts(nr, read, hosts=hosts)
+    return run_on_hosts(nr, read_cordon_marker, hosts=hosts)
 
 
 def _run(nr: Nornir, name: str, script: str, verb: str) -> str:

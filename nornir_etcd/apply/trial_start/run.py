@@ -40,7 +40,11 @@ def try_starts(nr: Nornir, starts: Sequence[NextStart]) -> dict[str, Maybe[Trial
         return {}
     by_host = {start.member.name: start for start in starts}
     # The closure keeps the definitions out of the task's arguments, which Nornir logs.
-    return run_on_hosts(nr, lambda task: _try_start(task, by_host[task.host.name]), _interrupted, by_host)
+
+    def try_start(task: Task) -> Maybe[TrialResult]:
+        return _try_start(task, by_host[task.host.name])
+
+    return run_on_hosts(nr, try_start, _interrupted, by_host)
 
 
 def _interrupted(host: str, error: Unknown) -> BrokenTrial:

@@ -49,7 +49,7 @@ def arguments_for(
         "offer": _with_progress_paused(nr, prompts.offer) if can_ask else None,
         "confirm": get("confirm") or (_with_progress_paused(nr, prompts.ask_cluster_name) if can_ask else None),
         "pause": _with_progress_paused(nr, prompts.confirm) if get("pause") else None,
-        "builtin": session.builtin,
+        "yes": bool(get("yes") or get("repair")),  # A command whose --yes is `repair` has no second option.
         "ssh": not (get("ssh") or session.endpoints),
     }
     if get("last"):

@@ -88,7 +88,9 @@ def _put(task: Task, expected: ExpectedFile, source: bytes | Path, *, dry_run: b
     )
     if dry_run:  # The dry run may have skipped the task that creates the user.
         warning = missing and f"a real run fails unless an earlier task creates {missing}"
-        return Result(task.host, result=warning, changed=True, diff=change.diff)
+        # A runbook's plan keeps a slow digest of this, so that `--plan` notices other content.
+        hidden = expected.content.sha256 if change.hides_content else ""
+        return Result(task.host, result=warning, changed=True, diff=change.diff, hidden_sha256=hidden)
     if missing:
         remedy = "correct the name, or create it first"
         raise CommandFailed(problem, host=task.host.name, found=f"the host lacks {missing}", remedy=remedy)

@@ -7,7 +7,7 @@ from inspect import BoundArguments, signature
 
 from nornir.core.task import Result
 
-from nornir_etcd.engine.isolation import is_within_dry_run
+from nornir_etcd.engine.restraint import is_within_dry_run
 
 
 def public[**P](function: Callable[P, Result]) -> Callable[P, Result]:

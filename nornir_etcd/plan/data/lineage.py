@@ -30,7 +30,7 @@ def confirm_empty_start(planned: Plan, state: ClusterState, history: Maybe[Backu
         return planned
     text = f"this starts an empty cluster, and {backups}; to get its data back, run `nornir-etcd restore` instead"
     if dry_run:  # A dry run asks no questions, so the warning becomes a note.
-        return planned._replace(notes=(f"{state.name}: {text}", *planned.notes))
+        planned = planned._replace(notes=(f"{state.name}: {text}", *planned.notes))
     return planned._replace(consents=(*planned.consents, Consent("empty", state.name, text)))
 
 

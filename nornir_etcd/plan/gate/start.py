@@ -21,10 +21,11 @@ def starts_to_try(question: Question) -> list[NextStart]:
 
 
 def _restarting_members(question: Question) -> list[MemberState]:
+    if not question.judges_start:
+        return []
     if question.disturbance == "machine":
         return [member for member in question.state.on(question.hosts) if not is_switched_off(member)]
-    is_checked = question.disturbance in {"restart", "offline"} and question.judges_start
-    return [question.member] if is_checked and question.member else []
+    return [question.member] if question.disturbance in {"restart", "offline"} and question.member else []
 
 
 def _start_objection(question: Question, member: MemberState) -> Objection | None:

@@ -26,6 +26,7 @@ class Outcome(StrEnum):
     PLANNED = "planned"  # A dry run has found something to change.
     REFUSED = "refused"  # The request is not safe, and nothing was changed.
     FAILED = "failed"  # A step failed, or the cluster could not be processed.
+    INCOMPLETE = "incomplete"  # Nothing has failed, but the runbook has left work undone.
     CHECKED = "checked"  # The command only reads, as `verify` does.
     SKIPPED = "skipped"  # The cluster was not started, because another cluster had a problem.
 
@@ -145,11 +146,19 @@ class ClusterData(Part):
     runbook_files: Annotated[
         list[str], Field(description="The workspace's files that ran in place of built-in runbooks")
     ] = []
+    confirmations: Annotated[
+        list[str], Field(description="After a dry run: the options that answer the questions of the real run")
+    ] = []
 
     @property
     def stopped(self) -> bool:
-        """Whether a step failed or was refused, or the cluster was not processed."""
-        return self.outcome in (Outcome.FAILED, Outcome.REFUSED, Outcome.SKIPPED)
+        """Whether a step failed, was refused or was left undone, or the cluster was not processed."""
+        return self.outcome in (Outcome.FAILED, Outcome.REFUSED, Outcome.INCOMPLETE, Outcome.SKIPPED)
+
+    @property
+    def is_aborted(self) -> bool:
+        """Whether the run has stopped for another reason than its runbook's own decision."""
+        return self.stopped and self.outcome is not Outcome.INCOMPLETE
 
     @property
     def changed(self) -> bool:

@@ -15,6 +15,13 @@ from nornir_etcd.report.part import Part, Time
 SCHEMA_VERSION: Literal["1"] = "1"
 
 
+class OptionReport(Part):
+    """An option of a dry run that the real run needs too."""
+
+    option: Annotated[str, Field(description="As on the command line, with ... for a value that may be secret")]
+    digest: Annotated[str, Field(description="The digest of its value, if it is a runbook's own option")] = ""
+
+
 class ReportData(Part):
     """The fields of a `Report`: the result of one runbook for all its clusters."""
 
@@ -29,6 +36,8 @@ class ReportData(Part):
     started_at: Annotated[Time, Field(description="When the run began")]
     finished_at: Annotated[Time, Field(description="When the run ended")]
     warnings: Annotated[list[str], Field(description="Warnings about the inventory")] = []
+    options: Annotated[list[OptionReport], Field(description="After a dry run: the options that it was given")] = []
+    salt: Annotated[str, Field(description="The random salt of the digests in a dry run; otherwise empty")] = ""
     clusters: Sequence[ClusterData]
 
     @property
@@ -69,9 +78,9 @@ class ReportData(Part):
     def exit_code(self) -> int:
         """Return the exit code for this report: the worst of its clusters.
 
-        3: a step failed or was refused. 1: there are critical findings. 4: a check could not run. 0: otherwise. (2 is a
-        usage or inventory error, which has no report.) Failures take precedence over findings, and critical findings
-        over unknown ones, because operators must act in this order.
+        3: a step failed, was refused or was left undone. 1: there are critical findings. 4: a check could not run.
+        0: otherwise. (2 is a usage or inventory error, which has no report.) Failures take precedence over findings,
+        and critical findings over unknown ones, because operators must act in this order.
         """
         codes = {cluster.exit_code for cluster in self.clusters}
         return next((code for code in (FAILED_OR_REFUSED, CRITICAL_FINDINGS, NOT_CHECKED) if code in codes), 0)

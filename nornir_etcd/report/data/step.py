@@ -27,7 +27,7 @@ class StepStatus(StrEnum):
     PLANNED = "planned"  # The steps of a dry run keep this status.
     DONE = "done"
     FAILED = "failed"
-    SKIPPED = "skipped"  # An earlier step failed or was refused, or no machine can test-restore a backup.
+    SKIPPED = "skipped"  # The run has ended earlier, a runbook has left it out, or it is not possible.
 
     __str__ = str.__str__
 
@@ -45,7 +45,15 @@ class StepReport(Part):
     proof: Annotated[str, Field(description="What shows that it has worked")]
     undo: Annotated[str, Field(description="How to undo it")]
     diff: Annotated[str, Field(description="What it changes")] = ""
-    target: Annotated[str, Field(description="What it aims at, beyond the diff. `--plan` compares both")] = ""
+    target: Annotated[
+        str, Field(description="What it aims at, such as the command of a task with a name. `--plan` compares it")
+    ] = ""
+    digest: Annotated[
+        str, Field(description="In a plan: the digest of the code and arguments of a user's task that are not shown")
+    ] = ""
+    content_digest: Annotated[
+        str, Field(description="In a plan: the digest of the file or the diff of a user's task that is not shown")
+    ] = ""
     status: Annotated[StepStatus, Field(description="Its result")] = StepStatus.PLANNED
     started_at: Annotated[Time | None, Field(description="When it began; null if it was not started")] = None
     seconds: Annotated[float, Field(ge=0.0, description="How long it took")] = 0.0

@@ -145,14 +145,14 @@ def _count_ranges(
 def _member_usages(situation: Situation) -> list[MemberUsage]:
     """Read each member's number of watchers and memory use. Members that returned no status are not asked."""
 
-    def read(task: Task) -> Maybe[Scrape]:
+    def read_metrics(task: Task) -> Maybe[Scrape]:
         route = Route(
             task.host, task.nornir.config, situation.cluster.member(task.host.name), existing_tunnel(task.host)
         )
         return read_or_unknown(lambda: scrape(route))
 
     answering = [member.name for member in situation.state.members if member.status]
-    scrapes = run_on_hosts(situation.nr, read, hosts=answering)
+    scrapes = run_on_hosts(situation.nr, read_metrics, hosts=answering)
     successful = {name: result for name, result in scrapes.items() if isinstance(result, Scrape)}
     return [member_usage(member.name, successful.get(member.name)) for member in situation.state.members]
 

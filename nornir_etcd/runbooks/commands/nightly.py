@@ -9,7 +9,7 @@ from typing import Any, Final, Literal, NamedTuple, get_args
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
-from nornir_etcd.checks import SUBJECTS
+from nornir_etcd.checks import SUBJECTS, plugins
 from nornir_etcd.checks.data import backups
 from nornir_etcd.checks.nightly import (
     comparison_in,
@@ -19,6 +19,7 @@ from nornir_etcd.checks.nightly import (
     why_uncompared,
     with_comparison_of,
 )
+from nornir_etcd.checks.runbook_files import unusable_file
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.comparison import compare_snapshots
 from nornir_etcd.engine.context import RunContext, never_interrupted
@@ -35,29 +36,41 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.backup import BackupOptions
 from nornir_etcd.plan.data.maintenance import Maintenance
 from nornir_etcd.plan.desired import Attended
-from nornir_etcd.report.model import ClusterReport, Report, StepStatus
+from nornir_etcd.report.model import ClusterReport, Finding, Report, StepStatus
 from nornir_etcd.report.parts import TEST_RESTORE_STEP, merge_reports
-from nornir_etcd.runbooks.calling import describe_call
 from nornir_etcd.runbooks.certs_renew import certs_renew
 from nornir_etcd.runbooks.commands.backup import backup_command
 from nornir_etcd.runbooks.commands.move_leader import choose_leaders
 from nornir_etcd.runbooks.commands.nightly_test_restore import run_nightly_test_restore
-from nornir_etcd.runbooks.custom.files.workspace_file import RunbookFile, find_runbook_file
+from nornir_etcd.runbooks.custom.files.workspace_file import (
+    RunbookFile,
+    find_runbook_file,
+    load_runbook,
+    packaged_file,
+    workspace_of,
+)
 from nornir_etcd.runbooks.custom.sequence import RunbookCall, run_steps
 from nornir_etcd.runbooks.maintain import maintain
 from nornir_etcd.workspace import workspace_folder
 
 Part = Literal["backup", "prove", "maintain", "renew", "verify"]
 """The parts of the nightly job, in their order."""
+_COMMANDS: Mapping[Part, Callable[..., Report]] = {"maintain": maintain, "renew": certs_renew}
+"""The parts that change the cluster. Each runs the file of a command."""
 _VERIFIED_HOSTS: Final = "with running former"
 
 
-def nightly_command(nr: Nornir, without: Sequence[str] | None, maintenance: Maintenance, builtin: bool) -> Command:
+def nightly_command(
+    nr: Nornir, without: Sequence[str] | None, maintenance: Maintenance, *, builtin: bool, executor: object
+) -> Command:
     """Return the `Command` that describes `nightly` with these arguments."""
     parts = parts_without(without or ())
-    workspace = workspace_folder(nr.inventory.defaults.data)
-    # The files are only imported when their parts begin, so that a broken one cannot prevent the backup.
-    files = {command: None if builtin else find_runbook_file(workspace, command) for command in (maintain, certs_renew)}
+    workspace = None if builtin else workspace_of(nr)
+    # The files are only imported after the backup and the first checks, so that a broken one cannot prevent these.
+    files = {}
+    for part, command in _COMMANDS.items():
+        if part in parts and (file := (workspace and find_runbook_file(workspace, command)) or packaged_file(command)):
+            files[part] = file.for_workers(workspace) if workspace and executor else file
     night = NightlyJob(parts, backup_command(BackupOptions()), maintenance.accept_restart, files)
     return Command(
         implies={"max_failures": sys.maxsize},
@@ -89,13 +102,13 @@ class NightlyJob(NamedTuple):
         parts: the parts that were selected.
         backup: the command that saves the backup.
         accept_restart: the argument of `maintain`.
-        files: the workspace's file for each command that changes the cluster; None if the built-in runbook runs.
+        files: the file of each selected part that changes the cluster.
     """
 
     parts: tuple[Part, ...]
     backup: Command
     accept_restart: bool
-    files: Mapping[Callable[..., Report], RunbookFile | None]
+    files: Mapping[Part, RunbookFile]
 
 
 def _unattended(command: Command) -> Command:
@@ -117,16 +130,11 @@ class _NightlyRun(NamedTuple):
         """Run a command on the cluster, and return its report. `changed` replaces fields of the `RunContext`."""
         return run_command(command, self.nr, self.inventory, self.cluster, self.run._replace(**changed))
 
-    def run_change(
-        self, function: Callable[..., Report], arguments: Mapping[str, Any], **changed: Any
-    ) -> ClusterReport:
-        """Like `run_part`, for a command in whose place the workspace's file may run."""
-        if file := self.night.files[function]:
-            call = RunbookCall(file, {}, arguments, reads_only=False, options_of=function, adjust=_unattended)
-            command = Command(self.run.name, sequence=partial(run_steps, call))
-        else:
-            command = _unattended(describe_call(function, self.nr, **arguments))
-        report = self.run_part(command, **changed)
+    def run_change(self, part: Part, arguments: Mapping[str, Any], **changed: Any) -> ClusterReport:
+        """Like `run_part`, for a part that runs the file of a command."""
+        file = self.night.files[part]
+        call = RunbookCall(file, {}, arguments, reads_only=False, options_of=_COMMANDS[part], adjust=_unattended)
+        report = self.run_part(Command(self.run.name, sequence=partial(run_steps, call)), **changed)
         if self.run.shared and any(step.started_at for step in report.plan):
             self.run.shared.observation = None
         return report
@@ -154,7 +162,9 @@ def _run_parts(night: _NightlyRun, command: Command) -> ClusterReport:
     reports, skipped = _save_and_test(night)
     state = _verify(night, command, _record_of(night, skipped), reports, compares=not run.dry_run)
     compared = state
-    changes, notes = _maintain_and_renew(night, state, reports)
+    unusable = _unusable_files(night)
+    usable = tuple(part for part in night.night.parts if part not in unusable)
+    changes, notes = _maintain_and_renew(night._replace(night=night.night._replace(parts=usable)), state, reports)
     if skipped and _has_done(changes, Action.DISARM_NOSPACE) and night.should_run("prove"):
         reports.pop()  # The backup of a full database could not be tested, so a new one takes its place.
         again, skipped = _save_and_test(night)
@@ -170,7 +180,23 @@ def _run_parts(night: _NightlyRun, command: Command) -> ClusterReport:
     if "verify" not in night.night.parts:
         untested = [finding for finding in state.findings if skipped and finding.code == backups.TEST_CODE]
         state = state.model_copy(update={"findings": untested})
+    state = state.model_copy(update={"findings": [*state.findings, *unusable.values()]})
     return merge_reports(reports, state, notes)
+
+
+def _unusable_files(night: _NightlyRun) -> dict[Part, Finding]:
+    """Import the parts' files, and return a finding for each that is broken.
+
+    That is done even if nothing is due. Otherwise, a broken certs.py would only show when the certificates expire.
+    """
+    findings = {}
+    for part, file in night.night.files.items():
+        try:
+            with plugins.declarations_ignored():
+                load_runbook(file, workspace_folder(night.inventory.defaults.data))
+        except InventoryError as error:
+            findings[part] = unusable_file(night.cluster.name, part, str(error))
+    return findings
 
 
 def _save_and_test(night: _NightlyRun) -> tuple[list[ClusterReport], Fault | None]:
@@ -228,7 +254,9 @@ def _maintain_and_renew(
         notes.append(decision.note)
         if decision.runs:
             leaders = {} if decision.only_repairs else night.run.surveyed
-            reports.append(night.run_change(maintain, {"accept_restart": night.night.accept_restart}, surveyed=leaders))
+            reports.append(
+                night.run_change("maintain", {"accept_restart": night.night.accept_restart}, surveyed=leaders)
+            )
     # Without mutual TLS, certificates are not renewed; `verify` reports those that expire.
     if night.should_run("renew") and night.cluster.has_mutual_tls:
         settings = night.cluster.members[0].settings
@@ -239,5 +267,5 @@ def _maintain_and_renew(
         if decision.runs:
             # An unreachable host must not prevent the renewal on the other hosts.
             readable = {member.name for member in state.members if member.ssh == "ok"}
-            reports.append(night.run_change(certs_renew, {}, scope=night.run.scope & readable))
+            reports.append(night.run_change("renew", {}, scope=night.run.scope & readable))
     return reports, list(filter(None, notes))

@@ -7,25 +7,25 @@ from typing import Any, NamedTuple
 
 from nornir.core.inventory import Hosts, Inventory
 
+from nornir_etcd.checks import plugins
 from nornir_etcd.engine.all_clusters import selection_for
-from nornir_etcd.engine.changes import STOPPED_NOTE
-from nornir_etcd.engine.checks_list import added_kinds
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.context import RunContext, never_interrupted
+from nornir_etcd.engine.interruption import STOPPED_NOTE
 from nornir_etcd.engine.inventory import clusters_in, host_names
 from nornir_etcd.engine.one_cluster import run_command
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.model import ClusterReport, Outcome, Report
 from nornir_etcd.runbooks.arguments import read_arguments
-from nornir_etcd.runbooks.calling import describe_call
 from nornir_etcd.runbooks.custom.session import RunbookSession
+from nornir_etcd.runbooks.describing import describe_call
 
 _RUNBOOK_ARGUMENTS = ("dry_run", "plan", "events", "executor", "results", "canary", "batch", "max_failures")
 """The arguments that apply to a whole runbook, and so cannot be passed to a single command in it."""
 
 
-class _BoundCommand(NamedTuple):
+class BoundCommand(NamedTuple):
     """A command within a user's runbook, with the cluster and the context that result from its arguments."""
 
     command: Command
@@ -35,7 +35,7 @@ class _BoundCommand(NamedTuple):
 
 def bind_command(
     session: RunbookSession, function: Callable[..., Report], arguments: Mapping[str, Any]
-) -> _BoundCommand:
+) -> BoundCommand:
     """Build a command from its arguments and those of the runbook's call, and run its survey if it has one.
 
     Raises:
@@ -61,14 +61,15 @@ def bind_command(
         options=options,
         scope=frozenset(host_names(options.hosts)) if has_hosts and options.hosts is not None else run.scope,
         dry_run=run.dry_run or bool(command.implies.get("dry_run")),
-        selection=selection_for(options, added_kinds()),
+        selection=selection_for(options, plugins.check.kinds),
     )
-    if command.surveys:
+    # The survey of the runbook's own command was made once for all clusters, before they began.
+    if command.surveys and not is_called:
         clusters = run.clusters or clusters_in(session.whole_inventory, options.overrides)[0]
         selected = run.scope & {member.name for member in session.cluster.members}
         run = run._replace(surveyed=command.surveys(session.nr, session.inventory, clusters, selected))
     is_same = options.overrides == (session.run.options.overrides or {})
-    return _BoundCommand(
+    return BoundCommand(
         command, session.cluster if is_same else _cluster_with_overrides(session, options.overrides), run
     )
 
@@ -97,6 +98,22 @@ def add_report(session: RunbookSession, command: Command, report: ClusterReport,
         session.is_stale = False
 
 
+def plan_command(
+    session: RunbookSession, function: Callable[..., Report], arguments: Mapping[str, Any]
+) -> BoundCommand:
+    """Return a command for `run.plan`.
+
+    Raises:
+        InventoryError: the command has no plan that a runbook can step through.
+    """
+    session.refuse_after_end("run.plan")
+    session.before_work(reading_continues=True)
+    bound = bind_command(session, function, arguments)
+    if bound.command.sequence is not None:
+        raise InventoryError(f"{bound.command.name} only runs as a whole; use run.command({function.__name__})")
+    return bound
+
+
 def run_whole(session: RunbookSession, function: Callable[..., Report], arguments: Mapping[str, Any]) -> ClusterReport:
     """Run a command from start to end, add its report to the session, and return that report.
 
@@ -107,10 +124,10 @@ def run_whole(session: RunbookSession, function: Callable[..., Report], argument
     with session.own_work() if only_checks else nullcontext():
         session.refuse_after_end(command.name)
         session.finish_plans()
-        return _run_bound(session, _BoundCommand(command, cluster, run), only_checks=only_checks)
+        return _run_bound(session, BoundCommand(command, cluster, run), only_checks=only_checks)
 
 
-def _run_bound(session: RunbookSession, bound: _BoundCommand, *, only_checks: bool) -> ClusterReport:
+def _run_bound(session: RunbookSession, bound: BoundCommand, *, only_checks: bool) -> ClusterReport:
     command, cluster, run = bound
     follows_change = session.is_stale or any(part.changed for part in session.parts[-1:])
     # As in every command, a signal does not drop the checks after a change.
@@ -126,8 +143,9 @@ def _run_bound(session: RunbookSession, bound: _BoundCommand, *, only_checks: bo
     else:
         report = run_command(command, session.nr, session.inventory, cluster, run)
     if STOPPED_NOTE in report.notes:  # The final report says that a stop was requested, and how to continue.
-        session.is_stopped = True
+        session.stop_at_request()
         report = report.model_copy(update={"notes": [note for note in report.notes if note != STOPPED_NOTE]})
+    session.take_up(command.name, run.scope)
     add_report(session, command, report)
     session.end_if_failed(reading_continues=True)
     return report

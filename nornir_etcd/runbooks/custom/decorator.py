@@ -30,8 +30,9 @@ from nornir_etcd.runbooks.arguments import (
     Pause,
     Results,
     ReviewedPlan,
+    long_option,
 )
-from nornir_etcd.runbooks.calling import with_arguments
+from nornir_etcd.runbooks.signatures import given_options, with_arguments
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -68,6 +69,19 @@ def _changing_signature(
     events: EventListener = None,
 ) -> None:
     """Declare the arguments of a runbook that may change hosts. Only this function's signature is used."""
+
+
+def _own_tasks_signature(
+    *,
+    yes: Annotated[bool, Option("Answer the runbook's questions with yes.")] = False,
+    ask: Annotated[
+        Callable[[str], bool] | None, Option("", python="Called with each question of the runbook. True confirms.")
+    ] = None,
+    skip_unfinished: Annotated[
+        bool, Option("Continue although the runbook's tasks have not passed on a member in an earlier run.")
+    ] = False,
+) -> None:
+    """Declare the arguments that every changing runbook has, unless its function has one of the same name."""
 
 
 def _reading_signature(
@@ -116,7 +130,8 @@ def in_place_of(command: Runbook, loaded: Any, file: "RunbookFile") -> Runbook:
     """Return the runbook that a workspace's file has defined, with the name, help and options of a command."""
     replacement = _make_runbook(loaded.steps, reads_only=loaded.reads_only, options_of=command, file=file)
     text = cleandoc(command.__doc__ or "").partition("\nArgs:")[0]
-    replacement.__doc__ = f"{text}\nIn this workspace, the command runs {file.path}."
+    own_options = f"`nornir-etcd run {file.path} --help` also shows that file's own options"
+    replacement.__doc__ = f"{text}\nIn this workspace, the command runs {file.path}. {own_options}."
     vars(replacement)["extra_options"] = vars(command)["extra_options"]
     return replacement
 
@@ -125,11 +140,14 @@ def _make_runbook(
     steps: Steps, *, reads_only: bool, options_of: Runbook | None, file: "RunbookFile | None" = None
 ) -> Runbook:
     common = _parameters(options_of or (_reading_signature if reads_only else _changing_signature))
+    if file is None:  # A runbook that is called by itself has no other version to choose.
+        common.pop("builtin", None)
     user_parameters = _user_parameters(steps, taken=common.keys() | _parameters(_changing_signature).keys())
     runbook_name = vars(options_of)["command_name"] if file else steps.__name__
     reads_only = reads_only or "dry_run" not in common
     if not reads_only:  # The gate checks every user's task, even a task between the steps of a command.
         common.setdefault("accept_unknown", _parameters(_changing_signature)["accept_unknown"])
+        common |= _parameters_for_own_tasks(common | user_parameters)
     parameters = Signature([*common.values(), *user_parameters.values()], return_annotation="Report")
 
     def run(nr: "Nornir", **arguments: Any) -> Report:
@@ -138,6 +156,8 @@ def _make_runbook(
         parameters.bind(nr, **arguments)  # This raises TypeError for wrong arguments, like any call.
         shared = {name: value for name, value in arguments.items() if name not in user_parameters}
         user_arguments = {name: value for name, value in arguments.items() if name in user_parameters}
+        shared["yes"] = arguments.get("yes") is True  # A function's own `yes` answers `run.confirm` too.
+        shared["given"] = given_options(run, nr, arguments, user_parameters.keys())
         return run_runbook(
             RunbookCall(file or result, user_arguments, shared, reads_only, options_of), runbook_name, nr
         )
@@ -147,12 +167,23 @@ def _make_runbook(
         setattr(run, name, getattr(steps, name))
     run.__signature__ = parameters  # type: ignore[attr-defined]  # help() and the command line read it
     run.__annotations__ = {name: parameter.annotation for name, parameter in parameters.parameters.items()}
-    extra_options = [name for name in getattr(options_of, "extra_options", SCHEDULER_OPTIONS) if name != "builtin"]
     # `run_steps` reads the first three, and the command line the others.
     vars(run).update(steps=steps, reads_only=reads_only, options_of=options_of, runbook_name=runbook_name)
-    vars(run).update(user_parameters=tuple(user_parameters), extra_options=extra_options)
+    vars(run).update(user_parameters=tuple(user_parameters))
+    vars(run).update(extra_options=getattr(options_of, "extra_options", SCHEDULER_OPTIONS))
     result: Runbook = with_arguments(run)
+    vars(result)["runbook"] = result  # A wrapper that has copied these attributes differs from this one.
     return result
+
+
+def _parameters_for_own_tasks(present: dict[str, Parameter]) -> dict[str, Parameter]:
+    """Return the parameters of `_own_tasks_signature` that a runbook lacks."""
+    parameters = _parameters(_own_tasks_signature)
+    if any(long_option(name, parameter.annotation) == "--yes" for name, parameter in present.items()):
+        # The command's own --yes also answers the runbook's questions.
+        in_python = Annotated[bool, Option("", python="Answer the runbook's questions with yes.")]
+        parameters["yes"] = parameters["yes"].replace(annotation=in_python)
+    return {name: parameter for name, parameter in parameters.items() if name not in present}
 
 
 def _parameters(function: Callable[..., object]) -> dict[str, Parameter]:

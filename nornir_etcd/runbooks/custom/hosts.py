@@ -23,7 +23,7 @@ from nornir_etcd.plan.step import Plan
 from nornir_etcd.plan.turns import hand_over_steps, keeps_its_lock, next_host
 from nornir_etcd.report.model import TASK, StepStatus
 from nornir_etcd.runbooks.custom.nodes import find_cordons
-from nornir_etcd.runbooks.custom.session import RunbookEnded, RunbookSession
+from nornir_etcd.runbooks.custom.session import RunbookEnded, RunbookSession, Undone
 from nornir_etcd.runbooks.custom.tasks import TaskCall, run_task
 from nornir_etcd.runbooks.custom.turns import (
     MemberTurn,
@@ -34,6 +34,7 @@ from nornir_etcd.runbooks.custom.turns import (
     require_locks,
     uncordon_left_nodes,
 )
+from nornir_etcd.runbooks.custom.unpassed import UnpassedTurns
 
 _GUARDS = Planner(lambda *_: Plan(), independent_of=ROLLOUTS, refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER))
 """A planner without steps, which only decides whether a user's tasks may change the cluster's hosts.
@@ -43,6 +44,7 @@ and unfinished work that keeps members stopped. Each built-in command has its ow
 """
 _GUARDS_OF_CLEAN_UP = _GUARDS._replace(independent_of=ALL_WORK, needs_hosts=False)
 """A lost host or unfinished work may be what the failure has left. Neither prevents the clean-up on the other hosts."""
+_TURN_LOCKS = Locks(etcd=keeps_its_lock)
 
 
 def read_members(session: RunbookSession) -> Situation:
@@ -71,44 +73,68 @@ def turns_of_hosts(session: RunbookSession, is_done: Callable[[str], bool]) -> G
     session.before_change("one_at_a_time")
     situation = _observe_and_guard(session)
     find_cordons(session, situation.state)
-    pending = [host for host in session.selected if not _skip_if_done(session, host, is_done)]
+    unpassed = UnpassedTurns.read(session, "", situation.state)
+    pending = [
+        host for host in session.selected if host in unpassed.earlier or not _skip_if_done(session, host, is_done)
+    ]
     if not pending:
         lock_and_uncordon(session)
         return
     if absence := read_absence(situation.state):  # The turn would wait for a member that does not exist.
         raise session.refuse(absence.refusal("quorum.none", session.cluster.name))
-    locks = Locks(etcd=keeps_its_lock)
     predicted = _predicted_refusals(session, situation, pending, is_done)
-    if refusals := dict.fromkeys(filter(None, [refusal_for_hold(situation, locks), *predicted])):
+    if refusals := dict.fromkeys(filter(None, [refusal_for_hold(situation, _TURN_LOCKS), *predicted])):
         raise session.refuse(*refusals)
+    try:
+        with _hold_locks(session, situation, _TURN_LOCKS):
+            yield from _turns(session, situation, pending, unpassed)
+            uncordon_left_nodes(session)
+    finally:
+        if pending:
+            work = f"the turn{'s' if len(pending) > 1 else ''} of {', '.join(pending)}"
+            session.undone.append(Undone("", frozenset(pending), work, "the runbook has left its loop early"))
+
+
+def _turns(
+    session: RunbookSession, situation: Situation, pending: list[str], unpassed: UnpassedTurns
+) -> Generator[MemberTurn]:
+    """Yield the turns of the pending hosts, and remove each host from that list when its turn begins."""
     with_turns = frozenset(pending)
-    with _hold_locks(session, situation, locks):
-        while pending:
-            host = next_host(situation.state, pending, session.cordoned)
-            pending.remove(host)
-            turn = MemberTurn(session, host, situation, repaired=with_turns, pending=frozenset(pending))
-            try:
-                _begin_turn(turn)
-                yield turn
-            finally:
-                turn.end()
-            session.end_if_failed()
-            if pending and not session.run.dry_run:
-                situation = read_members(session)  # The leader may have changed during the turn.
-                _ask_to_continue(session, next_host(situation.state, pending, session.cordoned))
-        uncordon_left_nodes(session)
+    while pending:
+        host = next_host(situation.state, pending, unpassed.earlier or session.cordoned)
+        if len(pending) < len(with_turns) and not session.run.dry_run:
+            _ask_to_continue(session, host)
+        if host in situation.state.healthy:
+            unpassed.require_passed(host)
+        pending.remove(host)
+        turn = MemberTurn(session, host, situation, repaired=with_turns, pending=frozenset(pending))
+        try:
+            _begin_turn(turn)
+            yield turn
+        finally:
+            unpassed.open_turn = host if turn.has_run_task or host in unpassed.earlier else ""
+            turn.end()
+        unpassed.settle()
+        session.end_if_failed()
+        if pending and not session.run.dry_run:
+            situation = read_members(session)  # The leader may have changed during the turn.
 
 
 def lock_and_uncordon(session: RunbookSession) -> None:
     """Uncordon the nodes that an earlier run has left cordoned. The locks prove that this earlier run has ended."""
     if not session.selected_cordoned:
         return
-    situation = _observe_and_guard(session)
-    locks = Locks(etcd=keeps_its_lock)
-    if refusal := refusal_for_hold(situation, locks):
-        raise session.refuse(refusal)
-    with _hold_locks(session, situation, locks):
+    with hold_turn_locks(session, _observe_and_guard(session)):
         uncordon_left_nodes(session)
+
+
+@contextmanager
+def hold_turn_locks(session: RunbookSession, situation: Situation) -> Iterator[None]:
+    """Hold the locks that a member's turn needs, unless a plan holds them. A hold of `safe-to-stop` refuses that."""
+    if session.locks is None and (refusal := refusal_for_hold(situation, _TURN_LOCKS)):
+        raise session.refuse(refusal)
+    with _hold_locks(session, situation, _TURN_LOCKS):
+        yield
 
 
 def _observe_and_guard(session: RunbookSession) -> Situation:
@@ -178,13 +204,14 @@ def _begin_turn(turn: MemberTurn) -> None:
 def _ask_to_continue(session: RunbookSession, host: str) -> None:
     pause = session.run.options.pause
     if pause is not None and not pause(f"{session.cluster.name}: next {host}"):
-        session.is_stopped = True
+        session.stop_at_request()
         raise RunbookEnded
 
 
 @contextmanager
 def _hold_locks(session: RunbookSession, situation: Situation, locks: Locks) -> Iterator[None]:
     """Hold the cluster's locks, unless this is a dry run. End the runbook if they cannot be taken."""
+    held = session.locks
     with ExitStack() as stack:
         deadline = monotonic() + session.run.options.lock_seconds
         while not session.run.dry_run and session.locks is None:
@@ -200,7 +227,7 @@ def _hold_locks(session: RunbookSession, situation: Situation, locks: Locks) -> 
         try:
             yield
         finally:
-            session.locks = None
+            session.locks = held
 
 
 @contextmanager

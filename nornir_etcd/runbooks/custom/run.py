@@ -6,19 +6,20 @@ Each method imports its implementation when it is called, so that a script's `--
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Any
+from functools import partial
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.runbooks.backup import backup
-from nornir_etcd.runbooks.verify import verify
+from nornir_etcd.runbooks.catalogue import commands
 
 if TYPE_CHECKING:
     from nornir.core.inventory import Host
     from nornir.core.task import AggregatedResult, MultiResult
 
     from nornir_etcd.report.model import ClusterReport, Report, StepReport
-    from nornir_etcd.runbooks.custom.planned import PlannedCommand
+    from nornir_etcd.runbooks.custom.planned import PlannedChange
     from nornir_etcd.runbooks.custom.session import RunbookSession
+    from nornir_etcd.runbooks.custom.stepwise import PlannedChecks
     from nornir_etcd.runbooks.custom.turns import MemberTurn
 
 NornirTask = Callable[..., object]
@@ -27,6 +28,10 @@ NornirTask = Callable[..., object]
 def _check_timeout(timeout: object) -> None:
     if not isinstance(timeout, int | float) or not timeout > 0:
         raise InventoryError(f"timeout: expected seconds above 0, found {timeout!r}")
+
+
+def _as_line(text: object) -> str:
+    return " ".join(str(text).split()) or "no reason was given"
 
 
 class Member:
@@ -53,10 +58,12 @@ class Member:
         self, task: NornirTask, *, name: str | None = None, hide_output: bool = False, **arguments: Any
     ) -> MultiResult:
         """Run a task that changes nothing, even in a dry run. If it fails, the runbook ends. See `run`."""
-        from nornir_etcd.runbooks.custom.tasks import TaskCall, run_task
+        from nornir_etcd.runbooks.custom.tasks import TaskCall, empty_results, run_task
 
         call = TaskCall(task, arguments, name, hide_output, reads=True)
         with self._session.own_work():
+            if self._turn and self._turn.is_skipped and not (self._turn.is_over or self._session.is_cleaning_up):
+                return empty_results(self._session.nr, call, [self.name])[self.name]
             results = run_task(self._session, call, [self.name])
             self._session.end_if_failed()
         return results[self.name]
@@ -68,6 +75,7 @@ class Member:
         name: str | None = None,
         hide_output: bool = False,
         in_dry_run: bool = False,
+        harmless: bool = False,
         **arguments: Any,
     ) -> MultiResult:
         """Run a task that may change the host or disturb its member. If it fails, the runbook ends.
@@ -80,16 +88,24 @@ class Member:
                 itself logs the exception of a subtask.
             in_dry_run: run the task in a dry run too, because it respects `task.is_dry_run()`. Otherwise, a dry run
                 only lists the task, and its result is empty.
+            harmless: declare that the task cannot stop or disturb the member. It then runs without the safety checks,
+                even as clean-up while another member is down.
             arguments: the task's arguments. `severity_level=logging.INFO` shows a successful `read` without `-v`, as
                 `reads_only` does. `logging.DEBUG` hides any task that changes nothing.
         """
         from nornir_etcd.runbooks.custom.tasks import TaskCall
 
+        call = TaskCall(task, arguments, name, hide_output, in_dry_run=in_dry_run)
         with self._session.own_work():
-            turn = self._require_turn("run")
-            turn.ask_before_clean_up()
-        with self._session.own_work():  # A refusal from above is now an earlier failure, which clean-up ignores.
-            return turn.run(TaskCall(task, arguments, name, hide_output, in_dry_run=in_dry_run))
+            return self._require_turn("run").run(call, is_harmless=harmless)
+
+    def skip(self, reason: str) -> None:
+        """Leave this member as it is, and show the reason in the report. The run then counts as incomplete.
+
+        Follow it with `continue`. Until the turn ends, the member's other methods do nothing, except as clean-up.
+        """
+        self._require_turn("skip").is_skipped = True
+        self._session.skipped[self.name] = _as_line(reason)
 
     def drain(
         self, *, timeout: float = 600, delete_emptydir_data: bool = False, delete_bare_pods: bool = False
@@ -130,14 +146,14 @@ class Member:
 class PlannedMember(Member):
     """A member whose turn in the plan of a command has come."""
 
-    def __init__(self, session: RunbookSession, turn: MemberTurn, planned: PlannedCommand) -> None:
+    def __init__(self, session: RunbookSession, turn: MemberTurn, planned: PlannedChange) -> None:
         super().__init__(session, turn.host, turn)
         self._planned = planned
 
     def apply(self, task: NornirTask | None = None) -> None:
         """Carry out the plan's steps for this member, with their safety checks, and roll back if they fail.
 
-        The steps that you do not apply are carried out at the end of the loop's body.
+        If the turn ends without this call, the member stays as it is, and the run counts as incomplete.
 
         Args:
             task: carry out the steps only up to those of this task, such as `tasks.move_leader`.
@@ -148,7 +164,7 @@ class PlannedMember(Member):
 class Plan:
     """The plan of a command. Nothing is changed until `apply` or `one_at_a_time`."""
 
-    def __init__(self, session: RunbookSession, planned: PlannedCommand) -> None:
+    def __init__(self, session: RunbookSession, planned: PlannedChange | PlannedChecks) -> None:
         self._session = session
         self._planned = planned
 
@@ -158,22 +174,22 @@ class Plan:
         return self._planned.steps
 
     def apply(self, task: NornirTask | None = None) -> None:
-        """Lock the cluster, carry out all steps, and run the command's checks.
+        """Lock the cluster, carry out all steps that are left, and run the command's checks.
 
         Args:
-            task: carry out the steps only up to those of this task, such as `tasks.pull_image`. If the plan has none,
-                nothing happens. The steps that you do not name still run, at the latest when your function returns.
-                Between two calls, you can run your own tasks, `Run.backup` and `Run.verify`.
+            task: carry out only the steps of this task, such as `tasks.pull_image`, and the earlier steps that stop,
+                start or add no member. If the plan has none, nothing happens. A check ends the plan, and leaves its
+                remaining steps undone. Between two calls, you can run your own tasks, `Run.backup` and `Run.verify`.
         """
         self._planned.apply(task)
 
     def one_at_a_time(self) -> Iterator[PlannedMember]:
-        """Apply the plan, and yield each member before it is restarted. The other steps run between the turns.
+        """Yield each member that the plan would restart or pause. That only happens if you call its `apply`.
 
-        The member restarts when you call its `apply`, or when its iteration ends.
+        The loop also runs the steps around these turns that stop, start or add no member, such as a backup.
         """
-        turns = self._planned.turns()
-        return self._session.loop(turns, lambda turn: PlannedMember(self._session, turn, self._planned))
+        planned: Any = self._planned  # Only a command with steps has turns.
+        return self._session.loop(planned.turns(), lambda turn: PlannedMember(self._session, turn, planned))
 
 
 class Run:
@@ -237,6 +253,42 @@ class Run:
         with self._session.own_work():
             return on_all_hosts(self._session, TaskCall(task, arguments, name, hide_output, in_dry_run=in_dry_run))
 
+    def on_controller[Value](
+        self, function: Callable[..., Value], /, *values: Any, name: str | None = None, **arguments: Any
+    ) -> Value | None:
+        """Call a function on the controller, such as one that silences an alert. A dry run only lists it.
+
+        If the function raises an exception, the runbook ends. The report shows neither its arguments nor its result.
+
+        Args:
+            function: any function. It gets no Nornir task.
+            values: the function's positional arguments.
+            name: the step's name in the report; by default, the function's name.
+            arguments: the function's keyword arguments.
+
+        Returns:
+            What the function returns; None in a dry run.
+        """
+        from nornir_etcd.runbooks.custom.tasks import TaskCall, run_on_controller
+
+        with self._session.own_work():
+            result: Any = run_on_controller(self._session, TaskCall(partial(function, *values, **arguments), {}, name))
+            self._session.end_if_failed()
+        return result  # type: ignore[no-any-return]  # the function's own value
+
+    def confirm(self, question: str) -> None:
+        """Ask the operator whether to continue, and end the runbook unless the answer is yes.
+
+        `--yes` and `yes=True` answer it in advance. If nobody can answer, the run is refused. A dry run does not ask.
+        """
+        from nornir_etcd.runbooks.custom.questions import confirm
+
+        confirm(self._session, _as_line(question))
+
+    def stop(self, reason: str) -> NoReturn:
+        """End the runbook on this cluster. The report shows the reason and what is left, and counts as incomplete."""
+        raise self._session.stop(_as_line(reason))
+
     def one_at_a_time(self, is_done: Callable[[Member], object] | None = None) -> Iterator[Member]:
         """Yield the selected members under the cluster's locks, the leader last.
 
@@ -247,7 +299,8 @@ class Run:
         Args:
             is_done: a function that returns True if a member needs no turn, so that the same command can continue an
                 interrupted run. It is called before the first turn, for the selected members and for unselected members
-                that are down. It may use `Member.read`.
+                that are down. It may use `Member.read`. It is not called for a member on which one of your tasks has
+                failed in an earlier run: that member gets its turn again, and first.
         """
         from nornir_etcd.runbooks.custom.hosts import turns_of_hosts
 
@@ -271,15 +324,22 @@ class Run:
 
         `diagnose`, `nightly`, `restore` and `undelete` only run as a whole.
         """
-        from nornir_etcd.runbooks.custom.planned import PlannedCommand
+        from nornir_etcd.runbooks.custom.commands import plan_command
+        from nornir_etcd.runbooks.custom.stepwise import PlannedChecks
 
-        return Plan(self._session, PlannedCommand(self._session, command, arguments))
+        session = self._session
+        bound = plan_command(session, command, arguments)
+        if bound.command.plans is None:
+            return Plan(session, PlannedChecks(session, bound))
+        from nornir_etcd.runbooks.custom.planned import PlannedChange
+
+        return Plan(session, PlannedChange(session, bound, bound.command.plans))
 
     def backup(self, **arguments: Any) -> ClusterReport:
         """Save a backup, from any healthy member."""
         members = [member.name for member in self._session.cluster.members]
-        return self.command(backup, **{"hosts": members, **arguments})
+        return self.command(commands()["backup"], **{"hosts": members, **arguments})
 
     def verify(self, **arguments: Any) -> ClusterReport:
         """Run the checks of `verify`. A dry run skips them once it has listed a change."""
-        return self.command(verify, **arguments)
+        return self.command(commands()["verify"], **arguments)

@@ -1,19 +1,17 @@
 """The state of a user's runbook on one cluster: what it has done so far, and whether it may continue."""
 
-from collections.abc import Callable, Generator, Iterator, Mapping
+from collections.abc import Callable, Collection, Generator, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 from weakref import WeakSet
 
 from nornir.core import Nornir
 from nornir.core.inventory import Hosts, Inventory
 
 from nornir_etcd.apply.applied import Applied
-from nornir_etcd.apply.locks.cluster import ClusterLocks
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.context import RunContext
-from nornir_etcd.engine.recording import Recording
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.refusal import Refusal
@@ -21,7 +19,11 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.report.model import REBOOT, TASK, ClusterReport, Outcome, StepReport, StepStatus
 from nornir_etcd.report.parts import outcome_of_tasks
 from nornir_etcd.report.refusal import refusal_fields
-from nornir_etcd.runbooks.custom.source import is_clean_up
+from nornir_etcd.runbooks.custom.caller import is_clean_up
+
+if TYPE_CHECKING:  # `verify` runs without them, and starts faster.
+    from nornir_etcd.apply.locks.cluster import ClusterLocks
+    from nornir_etcd.engine.recording import Recording
 
 
 class RunbookEnded(BaseException):
@@ -30,11 +32,11 @@ class RunbookEnded(BaseException):
 
 def planned_step(host: str, action: str, name: str, reason: str, step_ids: set[str]) -> StepReport:
     """Return the report of a step that no planner has made. Its ID is added to `step_ids`, in which it is new."""
-    step_id = f"{host}/{name}"
+    first_id = step_id = f"{host or 'controller'}/{name}"
     number = 1
     while step_id in step_ids:
         number += 1
-        step_id = f"{host}/{name}-{number}"
+        step_id = f"{first_id}-{number}"
     step_ids.add(step_id)
     conditions = dict.fromkeys(("precondition", "proof", "undo"), "")
     fields = {"id": step_id, "host": host, "action": action, "reason": reason, "disruptive": False}
@@ -42,7 +44,7 @@ def planned_step(host: str, action: str, name: str, reason: str, step_ids: set[s
 
 
 class CalledCommand(NamedTuple):
-    """The command in whose place a workspace's file runs.
+    """The command whose options a runbook takes, and whose work it is therefore expected to do.
 
     Attributes:
         in_file: the command that the file names, such as `certs`.
@@ -53,6 +55,33 @@ class CalledCommand(NamedTuple):
     in_file: Callable[..., Any]
     function: Callable[..., Any]
     adjust: Callable[[Command], Command] | None = None
+
+
+class Undone(NamedTuple):
+    """Work that was due, and that a runbook has not done.
+
+    Attributes:
+        command: the name of the command that has planned it; empty for the turns of the user's own loop.
+        hosts: the hosts that were selected for that command.
+        work: what is left, such as "upgrade-member on master-2".
+        remedy: how to get it done.
+    """
+
+    command: str
+    hosts: frozenset[str]
+    work: str
+    remedy: str
+
+
+class OpenPlan(Protocol):
+    """The plan of a command, from `run.plan` until its report is made."""
+
+    @property
+    def holds_locks(self) -> bool:
+        """Whether the plan has begun, and has steps left."""
+
+    def finish(self) -> None:
+        """Leave undone what the runbook has not asked for, and add the command's report."""
 
 
 @dataclass
@@ -67,7 +96,9 @@ class RunbookSession:
         shared: the arguments that commands within the runbook inherit.
         reads_only: whether the runbook has promised to change nothing.
         resources: the stack that is closed when the runbook ends.
-        called: the command in whose place the runbook runs; None if the runbook was called by itself.
+        function: the name of the user's function.
+        is_packaged: whether the runbook is a file of this package, which has no tasks of its own.
+        called: the command of the runbook's `options_of`; None if it has none.
         parts: the reports of the finished parts of the runbook, in order. A part is a command or a series of steps.
         applied: the steps since the last finished part.
         locks: the locks that the runbook holds; None if it holds none.
@@ -78,9 +109,16 @@ class RunbookSession:
         turn_of: the host whose turn it is; empty outside a loop.
         is_in_plan: whether `applied` belongs to a command's plan, whose own report will list these steps.
         open_plan: the command whose tasks the runbook is naming, until its loop has ended; otherwise empty.
-        unfinished_plans: the functions that finish the plans which the runbook has begun.
+        unfinished_plans: the plans that the runbook has begun, and whose reports are still missing.
+        endings: the functions to call when the user's function has ended.
+        commands: the names of the commands that the runbook has run or planned.
+        undone: the work that the runbook has left undone so far.
+        skipped: the reason of each `member.skip`, by host.
+        stop_reason: why the runbook or the operator has decided to stop; empty if neither has.
+        has_question: whether a dry run has come across a question that the real run asks.
+        has_raised: whether the user's function has ended with an exception of its own.
         changes: the number of tasks and commands that have changed something.
-        is_stopped: whether the operator or the user's code has ended the runbook early.
+        is_stopped: whether a signal, an exception or a decision has ended the runbook early.
         is_stale: whether anything was changed, or listed in a dry run, since the last checks.
     """
 
@@ -91,18 +129,27 @@ class RunbookSession:
     shared: Mapping[str, Any]
     reads_only: bool
     resources: ExitStack
+    function: str = ""
+    is_packaged: bool = False
     called: CalledCommand | None = None
     parts: list[ClusterReport] = field(default_factory=list)
     applied: Applied = field(default_factory=Applied)
-    locks: ClusterLocks | None = None
-    recording: Recording | None = None
+    locks: "ClusterLocks | None" = None
+    recording: "Recording | None" = None
     first_state: ClusterState | None = None
     done: set[str] = field(default_factory=set)
     cordoned: dict[str, str] = field(default_factory=dict)
     turn_of: str = ""
     is_in_plan: bool = False
     open_plan: str = ""
-    unfinished_plans: list[Callable[[], None]] = field(default_factory=list)
+    unfinished_plans: list[OpenPlan] = field(default_factory=list)
+    endings: list[Callable[[], None]] = field(default_factory=list)
+    commands: set[str] = field(default_factory=set)
+    undone: list[Undone] = field(default_factory=list)
+    skipped: dict[str, str] = field(default_factory=dict)
+    stop_reason: str = ""
+    has_question: bool = False
+    has_raised: bool = False
     changes: int = 0
     is_stopped: bool = False
     is_stale: bool = False
@@ -140,6 +187,11 @@ class RunbookSession:
     def may_continue(self) -> bool:
         """Whether another step may start: nothing has failed or was refused, and nobody has stopped the run."""
         return not (self.has_failed or self.is_stopped)
+
+    @property
+    def is_cut_off(self) -> bool:
+        """Whether a signal or an exception has ended the runbook, and not a decision."""
+        return self.is_stopped and not self.stop_reason
 
     @property
     def is_cleaning_up(self) -> bool:
@@ -216,13 +268,33 @@ class RunbookSession:
             return
         if self.open_plan:
             raise InventoryError(f"{what} cannot run between the tasks of {self.open_plan}; move it before or after")
-        self.finish_plans()
+        self.finish_plans(needs_locks=True)
         self.end_if_failed()
 
-    def finish_plans(self) -> None:
-        """Run the checks that are left of earlier plans, unless the runbook is between the tasks of one."""
-        while self.unfinished_plans and not self.open_plan:
-            self.unfinished_plans.pop(0)()
+    def finish_plans(self, *, needs_locks: bool = False) -> None:
+        """Finish the earlier plans. One that the runbook can still continue stays, unless its locks are needed."""
+        for plan in list(self.unfinished_plans):
+            if needs_locks or not self.may_continue or not (plan.holds_locks or self.open_plan):
+                self.unfinished_plans.remove(plan)
+                plan.finish()
+
+    def take_up(self, command: str, hosts: Collection[str]) -> None:
+        """Record that a command runs or plans for these hosts. It finds again what its earlier plans have left."""
+        self.commands.add(command)
+        self.undone = [work for work in self.undone if work.command != command or not work.hosts <= set(hosts)]
+
+    def stop_at_request(self) -> None:
+        """End the runbook after a signal, or else because the operator has declined the question of `pause`."""
+        if not self.run.interrupted():
+            self.stop("the next member was not confirmed")
+        self.is_stopped = True
+
+    def stop(self, reason: str) -> RunbookEnded:
+        """Record that the runbook or the operator has decided to stop, and return the exception that ends it."""
+        if self.may_continue:
+            self.stop_reason = reason
+            self.is_stopped = True
+        return RunbookEnded()
 
     def new_step(self, host: str, action: str, name: str, reason: str, *, disruptive: bool = False) -> StepReport:
         """Return the report of a planned step, with an ID that is unique in this session."""

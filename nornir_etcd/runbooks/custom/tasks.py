@@ -10,16 +10,21 @@ from typing import Any, NamedTuple
 
 from nornir.core import Nornir
 from nornir.core.exceptions import NornirSubTaskError
+from nornir.core.inventory import Host
 from nornir.core.state import GlobalState
 from nornir.core.task import AggregatedResult, MultiResult, Result, Task
 
-from nornir_etcd.apply.hosts.shell import shell
 from nornir_etcd.engine.files.put import put_file
+from nornir_etcd.engine.public_tasks.shell import shell
 from nornir_etcd.engine.scope import RunbookScope, in_runbook
 from nornir_etcd.exceptions import CommandFailed, InventoryError, NornirEtcdError, one_line
+from nornir_etcd.report.changes import change_of
 from nornir_etcd.report.model import TASK, StepReport, StepStatus
+from nornir_etcd.report.reviewed_plan import slow_digest, unreviewed_refusals
 from nornir_etcd.report.task_output import failure_line
 from nornir_etcd.runbooks.custom.session import RunbookSession
+from nornir_etcd.util.fingerprint import fingerprint
+from nornir_etcd.workspace import workspace_folder
 
 logger = logging.getLogger(__name__)
 
@@ -36,6 +41,7 @@ class TaskCall(NamedTuple):
     Attributes:
         reads: whether the runbook has promised that the task changes nothing.
         action: the action that the report shows for the task's steps.
+        turn_of: the host whose member the gate allows the task to disturb; empty if there is none.
     """
 
     task: Callable[..., object]
@@ -45,11 +51,17 @@ class TaskCall(NamedTuple):
     in_dry_run: bool = False
     reads: bool = False
     action: str = TASK
+    turn_of: str = ""
 
     @property
     def short_name(self) -> str:
         """The task's name in step IDs and in Nornir's results."""
         return " ".join(str(self.name or "").split()) or _function_name(self.task)
+
+    @property
+    def shown_command(self) -> str:
+        """The command of `shell`, unless it is hidden; empty for any other task."""
+        return str(self.arguments.get("command", "")) if self.task is shell and not self.hide_output else ""
 
     @property
     def description(self) -> str:
@@ -82,17 +94,19 @@ def run_task(session: RunbookSession, call: TaskCall, hosts: Sequence[str]) -> A
     call = _without_unset_arguments(call)
     if call.task is put_file:
         call = _put_file_call(call)
-    steps = {host: _new_step(session, call, host) for host in hosts}
+    steps = {host: reviewed_step(session, call, host) for host in hosts}
     is_dry = session.run.dry_run and not call.reads
     if is_dry and not call.in_dry_run:
         for step in steps.values():
             session.add_step(step)
-        return _empty_results(session.nr, call, hosts)
+        return empty_results(session.nr, call, hosts)
     if session.recording and not call.reads:
         session.recording.begin(steps.values())
     results = _run(session, call, steps, is_dry=is_dry)
     for host, step in steps.items():
-        session.add_step(with_results(step, call, results[host], is_dry=is_dry))
+        content = _hidden_content(call, results[host]) if is_dry else ""
+        digested = step.model_copy(update={"content_digest": content and slow_digest(content, session.run.salt)})
+        session.add_step(with_results(digested, call, results[host], is_dry=is_dry))
     return results
 
 
@@ -112,7 +126,42 @@ def _put_file_call(call: TaskCall) -> TaskCall:
     return call._replace(arguments=arguments, in_dry_run=True)
 
 
-def _new_step(session: RunbookSession, call: TaskCall, host: str) -> StepReport:
+def reviewed_step(session: RunbookSession, call: TaskCall, host: str) -> StepReport:
+    """Return the step of a task that is about to run. End the runbook if a reviewed plan does not have this call.
+
+    A dry run has no failures, so it cannot list the clean-up after one. Clean-up is therefore never refused here.
+    """
+    step = new_step(session, call, host)
+    run = session.run
+    if call.reads or not run.salt:
+        return step
+    planned = step.model_copy(update=_plan_fields(session, call)) if call.action == TASK else step
+    if run.dry_run:
+        return planned
+    review = run.reviewed[session.cluster.name]
+    refusals = unreviewed_refusals(session.cluster.name, review.tasks, frozenset({change_of(planned)}))
+    if refusals and not session.is_cleaning_up:
+        raise session.refuse(*refusals)
+    return step
+
+
+def _plan_fields(session: RunbookSession, call: TaskCall) -> dict[str, str]:
+    """Return what a plan keeps of a call: the command that its description lacks, and a digest of all the rest."""
+    command = call.shown_command
+    shown = {*_RUN_ARGUMENTS, *(["command"] if command else [])}
+    hidden = {name: value for name, value in call.arguments.items() if name not in shown}
+    text = fingerprint((call.task, hidden), workspace_folder(session.whole_inventory.defaults.data))
+    digest = slow_digest(text, session.run.salt) if hidden or not command else ""
+    return {"target": command if call.name else "", "digest": digest}
+
+
+def _hidden_content(call: TaskCall, results: MultiResult) -> str:
+    """Return what a task would write, as far as the report does not show it."""
+    diffs = [_as_text(result.diff) for result in results if call.hide_output]
+    return "".join([*diffs, *(getattr(result, "hidden_sha256", "") for result in results)])
+
+
+def new_step(session: RunbookSession, call: TaskCall, host: str) -> StepReport:
     """Return the task's step. A read is quiet by default, unless reading is all that the runbook does."""
     step = session.new_step(host, call.action, call.short_name, call.description, disruptive=call.action != TASK)
     if call.action != TASK:
@@ -122,7 +171,8 @@ def _new_step(session: RunbookSession, call: TaskCall, host: str) -> StepReport:
     return step.model_copy(update={"quiet": is_quiet})
 
 
-def _empty_results(nr: Nornir, call: TaskCall, hosts: Sequence[str]) -> AggregatedResult:
+def empty_results(nr: Nornir, call: TaskCall, hosts: Sequence[str]) -> AggregatedResult:
+    """Return the results of a task that has not run."""
     results = AggregatedResult(call.short_name)
     for host in hosts:
         results[host] = MultiResult(call.short_name)
@@ -132,23 +182,16 @@ def _empty_results(nr: Nornir, call: TaskCall, hosts: Sequence[str]) -> Aggregat
 
 def _run(session: RunbookSession, call: TaskCall, steps: dict[str, StepReport], *, is_dry: bool) -> AggregatedResult:
     """Run the task and record its times in `steps`. The arguments bypass Nornir, which would log them."""
-    announce = session.run.announcer(session.cluster)
     arguments = dict(call.arguments)
     level = arguments.pop("severity_level", logging.INFO)
-    if call.reads and call.task is shell:
-        arguments.setdefault("changes", False)
-    scope = RunbookScope(session.whole_inventory, session.cluster, session.run.options.overrides or {})
+    overrides = session.run.options.overrides or {}
+    scope = RunbookScope(session.whole_inventory, session.cluster, overrides, call.turn_of, reads=call.reads)
 
     def run_timed(task: Task) -> Result:
-        step = steps[task.host.name]
-        announce("step-started", host=step.host, step=step.id)
-        started_at = datetime.now(tz=UTC)
-        start = time.monotonic()
+        host = task.host
         with in_runbook(scope):
-            result = _call_task(call, task, arguments)
-        steps[step.host] = step.model_copy(update={"started_at": started_at, "seconds": time.monotonic() - start})
-        status = StepStatus.FAILED if result.failed else StepStatus.DONE
-        announce("step-finished", host=step.host, step=step.id, status=status.value)
+            work = partial(_result_of, call, host, partial(call.task, task, **arguments))
+            steps[host.name], result = _timed(session, steps[host.name], work)
         return result
 
     nr = session.nr
@@ -158,15 +201,43 @@ def _run(session: RunbookSession, call: TaskCall, steps: dict[str, StepReport], 
     return chosen.run(task=run_timed, name=call.short_name, severity_level=level)
 
 
-def _call_task(call: TaskCall, task: Task, arguments: Mapping[str, Any]) -> Result:
-    """Call the task, and convert an exception to a failed result. Nornir would put the traceback into the result."""
+def run_on_controller(session: RunbookSession, call: TaskCall) -> object:
+    """Call a user's function on the controller, add its step, and return its value. A dry run only lists it."""
+    session.before_work(reading_continues=True)
+    step = reviewed_step(session, call, "")
+    if session.run.dry_run:
+        session.applied.steps.append(step)
+        return None
+    step, result = _timed(session, step, partial(_result_of, call, None, call.task))
+    results = MultiResult(call.short_name)
+    results.append(result)
+    step = with_results(step, call, results, is_dry=False)
+    # What the function returns may be a token, and only the function knows whether it has changed anything.
+    session.applied.steps.append(step.model_copy(update={"output": "", "changed": None}))
+    return result.result
+
+
+def _timed(session: RunbookSession, step: StepReport, work: Callable[[], Result]) -> tuple[StepReport, Result]:
+    """Do the work between the step's events. Return the step with its times, and the result."""
+    announce = session.run.announcer(session.cluster)
+    announce("step-started", host=step.host, step=step.id)
+    started_at = datetime.now(tz=UTC)
+    start = time.monotonic()
+    result = work()
+    status = StepStatus.FAILED if result.failed else StepStatus.DONE
+    announce("step-finished", host=step.host, step=step.id, status=status.value)
+    return step.model_copy(update={"started_at": started_at, "seconds": time.monotonic() - start}), result
+
+
+def _result_of(call: TaskCall, host: Host | None, work: Callable[[], object]) -> Result:
+    """Do the work, and convert an exception to a failed result. Nornir would put the traceback into the result."""
     try:
-        result = call.task(task, **arguments)
+        result = work()
     except (Exception, SystemExit) as error:  # A user's task may raise anything.
         if not call.hide_output and not isinstance(error, NornirEtcdError | NornirSubTaskError):
-            logger.exception("%s: task %s", task.host.name, call.short_name)
-        return Result(task.host, failed=True, exception=error)
-    return result if isinstance(result, Result) else Result(task.host, result=result)
+            logger.exception("%s: task %s", host or "controller", call.short_name)
+        return Result(host, failed=True, exception=error)
+    return result if isinstance(result, Result) else Result(host, result=result)
 
 
 def with_results(step: StepReport, call: TaskCall, results: MultiResult, *, is_dry: bool) -> StepReport:
@@ -227,7 +298,7 @@ def _error_line(step: StepReport, call: TaskCall, result: Result, output: str) -
     is_own_failure = not isinstance(result.exception, NornirSubTaskError | NornirEtcdError)
     while isinstance(result.exception, NornirSubTaskError):
         result = result.exception.result[0]
-    host = step.host
+    host = step.host or "controller"
     error = result.exception
     name = step.title.removeprefix(f"{TASK} ")
     failed = f'{host}: the task "{name}" failed'

@@ -3,9 +3,9 @@
 A user's task may restart etcd, cut the network or reboot the host, and this package cannot tell which. So a turn is
 treated as a stop of the whole machine, including the members of other clusters on it.
 
-The invariant is that a task that may disturb a member only runs while the locks are held and the gate's permission is
-in `MemberTurn.allowed`. The permission ends when the turn waits for the machine's members to be healthy again. The next
-turn begins only after that wait has succeeded. The one exception is clean-up: see `MemberTurn.run`.
+The invariant is that a task that may disturb a member only runs while the locks are held, and right after the gate has
+allowed it. The next turn begins only when the machine's members are healthy again. The one exception is clean-up on a
+member that is certainly down: it cannot cost the quorum, and may be what starts that member again.
 
 For example, a runbook calls `member.run(install)` and then `member.reboot()` on the leader's host:
 
@@ -18,7 +18,7 @@ For example, a runbook calls `member.run(install)` and then `member.reboot()` on
 
 import time
 from collections.abc import Collection, Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 
 from nornir.core.task import MultiResult
@@ -27,6 +27,7 @@ from nornir_etcd.apply.hosts.reboot import reboot_host
 from nornir_etcd.apply.locks.cluster import ClusterLocks, cluster_locks
 from nornir_etcd.apply.steps import run_host_steps, step_report
 from nornir_etcd.apply.task_host import poll_until_ok
+from nornir_etcd.apply.trial_start.run import FRESH_SECONDS
 from nornir_etcd.engine.changes import SETTLE_SECONDS, apply_context_for
 from nornir_etcd.engine.colocated import ColocatedCluster, ObservedMachine, observe_named_machine
 from nornir_etcd.engine.inventory import clusters_in
@@ -37,16 +38,18 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.drain import DrainOptions
+from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.gate.steps import wave_refusal
 from nornir_etcd.plan.outages import Outage, outage_refusal, outages
 from nornir_etcd.plan.step import Step
-from nornir_etcd.plan.turns import hand_over_steps, machine_refusal, why_not_serving
+from nornir_etcd.plan.turns import hand_over_steps, keeps_its_lock, machine_refusal, why_not_serving
 from nornir_etcd.report.data.step import AWAIT_APISERVER
 from nornir_etcd.report.model import REBOOT, TASK, StepStatus
+from nornir_etcd.report.refusal import refusal_report
 from nornir_etcd.runbooks.custom.nodes import TurnNode
-from nornir_etcd.runbooks.custom.session import RunbookEnded, RunbookSession
+from nornir_etcd.runbooks.custom.session import RunbookSession
 from nornir_etcd.runbooks.custom.steps import StepEnd, carry_out
-from nornir_etcd.runbooks.custom.tasks import TaskCall, run_task
+from nornir_etcd.runbooks.custom.tasks import TaskCall, empty_results, new_step, run_task
 
 AGAIN = "run the same command again"
 _POLL_SECONDS = 1.0
@@ -65,13 +68,17 @@ def gate_refusal(session: RunbookSession, machine: ObservedMachine, *, has_begun
 
     The gate must allow the whole machine to stop, and `outage_refusal` must accept the outages on other hosts.
     """
-    refusal = machine_refusal(
-        machine.question(),
+    refusal = _machine_refusal(session, machine.question(), has_begun=has_begun)
+    return refusal or _outage_refusal(session, outages_elsewhere(machine))
+
+
+def _machine_refusal(session: RunbookSession, question: Question, *, has_begun: bool) -> Refusal | None:
+    return machine_refusal(
+        question,
         accept_downtime=session.run.options.accept_downtime,
         accept_unknown=bool(session.shared.get("accept_unknown")),
         has_begun=has_begun,
     )
-    return refusal or _outage_refusal(session, outages_elsewhere(machine))
 
 
 def outages_elsewhere(machine: ObservedMachine) -> list[Outage]:
@@ -165,9 +172,11 @@ class MemberTurn:
         repaired: the hosts whose members a dry run expects to serve by now, even if they are down.
         pending: the hosts whose turns are still to come.
         has_begun: whether the gate has allowed a task or a planned step in this turn.
+        has_run_task: whether a task that may disturb the member has run in this turn.
+        is_skipped: whether the runbook has called `skip`, after which only clean-up runs in this turn.
         is_over: whether the turn has ended.
         allowed: the observation on which the gate has allowed the machine to stop; None if the gate must check first.
-        is_gate_due: whether the gate must check again in spite of `allowed`, because a drain has taken time.
+        allowed_until: the value of `time.monotonic` after which the gate must check again. A task ends it at once.
         is_disturbed: whether a task may have disturbed the member since it was last seen healthy.
         is_rebooted: whether the last task was a reboot.
         neighbours: the locks of the other clusters on the machine.
@@ -180,9 +189,11 @@ class MemberTurn:
     repaired: frozenset[str] = frozenset()
     pending: frozenset[str] = frozenset()
     has_begun: bool = False
+    has_run_task: bool = False
+    is_skipped: bool = False
     is_over: bool = False
     allowed: ObservedMachine | None = None
-    is_gate_due: bool = False
+    allowed_until: float = 0
     is_disturbed: bool = False
     is_rebooted: bool = False
     neighbours: list[ClusterLocks] = field(default_factory=list)
@@ -193,48 +204,49 @@ class MemberTurn:
         self.session.turn_of = self.host
         self.node = TurnNode(self.session, self.host)
 
-    def run(self, call: TaskCall, seconds: float = 0) -> MultiResult:
-        """Run a task that may disturb the member. Pass the gate first, unless its permission is still in `allowed`.
+    def run(self, call: TaskCall, seconds: float = 0, *, is_harmless: bool = False) -> MultiResult:
+        """Run a task on the member's host. Unless it is harmless, pass the gate first, and await the member later.
 
-        `seconds` is the time limit of the task, if it is known. Clean-up undoes what the turn has done, so it needs no
-        permission once the turn has begun: another member's failure must not keep this one out of service.
+        `seconds` is the time limit of the task, if it is known.
         """
-        is_clean_up = self.session.is_cleaning_up
-        if is_clean_up and self.has_begun:
+        session = self.session
+        is_clean_up = session.is_cleaning_up
+        if self.is_skipped and not is_clean_up:
+            return empty_results(session.nr, call, [self.host])[self.host]
+        if is_harmless:
             self._require_locks()
-        else:
+        elif not is_clean_up or session.run.dry_run:
             self._require_permission()
-        if not self.session.run.dry_run:
+        elif refusal := self._clean_up_refusal():
+            return self._leave_clean_up(call, refusal)
+        if not (is_harmless or session.run.dry_run):
+            self.has_run_task = True
             self.is_disturbed = True
+            self.allowed_until = 0
             self.node.can_undo &= is_clean_up
             self._announce_restart(seconds)
-        results = run_task(self.session, call, [self.host])
+        results = run_task(session, call._replace(turn_of="" if is_harmless else self.host), [self.host])
         if not is_clean_up:
             self.is_rebooted = call.action == REBOOT
-        self.session.end_if_failed()
+        session.end_if_failed()
         return results[self.host]
-
-    def ask_before_clean_up(self) -> None:
-        """Pass the gate before clean-up, unless the runbook has ended. The member is then awaited after it.
-
-        A refusal ends the runbook, but only after the clean-up.
-        """
-        if self.session.is_cleaning_up and self.has_begun and self.session.may_continue:
-            with suppress(RunbookEnded):
-                self._require_permission()
 
     def drain(self, options: DrainOptions) -> None:
         """Drain the host's node. Nodes that an earlier run has left cordoned are uncordoned first, to take its Pods."""
         session = self.session
+        if self.is_skipped:
+            return
         self._require_permission()
         uncordon_left_nodes(session, self.pending | {self.host})
         self.node.drain(options, must_stop=lambda: session.run.interrupted() or bool(self._lost_lock_reason()))
-        self.is_gate_due = True
+        self.allowed_until = 0
         session.before_work()
         self._require_locks()
 
     def reboot(self, timeout: float) -> None:
         """Reboot the host. Earlier tasks may have taken long, or restarted the member, so the gate is asked again."""
+        if self.is_skipped:
+            return
         self.pass_gate()
         self.run(TaskCall(reboot_host, {"timeout": timeout}, "reboot", action=REBOOT), timeout)
         self.await_health()
@@ -250,23 +262,42 @@ class MemberTurn:
         if session.run.dry_run:
             self._predict_outages()
             return
+        if refusal := self._ask_gate():
+            raise session.refuse(refusal)
+        session.before_work()
+
+    def _ask_gate(self, *, is_between_tasks: bool = False) -> Refusal | None:
+        """Return the gate's refusal on a new observation, or record its permission and move leadership away.
+
+        Between two tasks, only the cluster is judged. The first may have left this machine unable to start etcd, and
+        the second may be the one that repairs that.
+        """
+        session = self.session
+        if is_between_tasks and self.allowed and not keeps_its_lock(self.allowed.tenants[0].state):
+            return None  # The turn has begun although the cluster does not serve without this member.
+
+        def judge(machine: ObservedMachine) -> Refusal | None:
+            if is_between_tasks:
+                return _machine_refusal(session, machine.question(judges_start=False), has_begun=True)
+            return gate_refusal(session, machine, has_begun=self.is_disturbed)
+
         machine = await_starting_apiservers(session, self._lock_and_observe(), time.monotonic())
-        refusal = gate_refusal(session, machine, has_begun=self.is_disturbed)
+        refusal = judge(machine)
         # A member that has just returned may still be connecting.
         if refusal and (session.is_cleaning_up or not session.run.interrupted()):
             time.sleep(SETTLE_SECONDS)
             machine = machine.observed_again()
-            refusal = gate_refusal(session, machine, has_begun=self.is_disturbed)
+            refusal = judge(machine)
         if refusal:
-            raise self.session.refuse(refusal)
+            return refusal
         self._require_locks()
         for colocated in machine.tenants:
             self._hand_over(colocated)
         session.first_state = session.first_state or machine.tenants[0].state
         self.allowed = self.allowed or machine
-        self.is_gate_due = False
+        self.allowed_until = time.monotonic() + FRESH_SECONDS
         self.has_begun = True
-        session.before_work()
+        return None
 
     def await_health(self) -> None:
         """Wait until the machine's members and its API server serve again, if a task may have disturbed them."""
@@ -290,7 +321,7 @@ class MemberTurn:
                 self.node.release(is_back=not (self.session.has_failed or is_half_done))
         finally:
             self.is_over = True
-            self.session.done.add(self.host)
+            self.session.done.update(() if self.is_skipped else [self.host])
             self.session.turn_of = ""
             self._resources.close()
 
@@ -304,9 +335,33 @@ class MemberTurn:
 
     def _require_permission(self) -> None:
         self.session.before_work()
-        if self.allowed is None or self.is_gate_due:
-            self.pass_gate()
+        if self.session.run.dry_run:
+            self._predict_outages()
+        elif time.monotonic() > self.allowed_until or self.allowed is None:
+            if refusal := self._ask_gate(is_between_tasks=self.is_disturbed):
+                raise self.session.refuse(refusal)
+            self.session.before_work()
         self._require_locks()
+
+    def _clean_up_refusal(self) -> Refusal | None:
+        """Return why clean-up that may disturb the member must not run; None if it may."""
+        with observe_machine(self.session, self.host) as machine:
+            is_down = machine.tenants[0].state.member(self.host).is_surely_down
+        refusal = None if is_down else self._ask_gate(is_between_tasks=self.is_disturbed)
+        self._require_locks()
+        return refusal
+
+    def _leave_clean_up(self, call: TaskCall, refusal: Refusal) -> MultiResult:
+        """List refused clean-up as a failed step. The rest of its block still runs, and nothing after that."""
+        session = self.session
+        step = new_step(session, call, self.host)
+        error = f'{self.host}: the clean-up "{step.title.removeprefix(f"{TASK} ")}" is left for you to do: '
+        error += str(refusal).removeprefix(f"{self.host}: ")
+        fields = {"status": StepStatus.FAILED, "error": error, "refusal": refusal_report(refusal, self.host)}
+        session.add_step(step.model_copy(update=fields))
+        results = empty_results(session.nr, call, [self.host])[self.host]
+        results[0].failed = True
+        return results
 
     def _predict_outages(self) -> None:
         """End a dry run at this turn if a member that stays down would end the real run here."""

@@ -20,8 +20,10 @@ def test_a_code_is_declared_once() -> None:
     assert [code for code, count in Counter(kind.code for kind in KINDS).items() if count > 1] == []
 
 
-def test_verify_makes_all_but_preflight_and_slowness() -> None:
-    assert set(KINDS) - set(VERIFY_KINDS) == {kind for kind in KINDS if kind.code.startswith(("preflight.", "slow."))}
+def test_verify_makes_all_but_preflight_slowness_and_those_of_nightly() -> None:
+    assert set(KINDS) - set(VERIFY_KINDS) == {
+        kind for kind in KINDS if kind.code.startswith(("preflight.", "slow.", "runbook."))
+    }
 
 
 @EVERY

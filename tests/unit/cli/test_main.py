@@ -377,7 +377,8 @@ def test_a_script_takes_the_options_of_its_command_and_ends_as_it_does(
     usages = [run(*argv, "--help", cwd=workspace).out for argv in (script, (PROGRAM, runbook))]
     options, same = (set(re.findall(r"--[a-z-]+", usage)) for usage in usages)
     same.discard("--builtin")
-    assert options == same | ({"--accept-unknown"} if "--dry-run" in same else set()), "for the gate before own tasks"
+    for_own_tasks = {"--accept-unknown", "--skip-unfinished", "--yes"} if "--dry-run" in same else set()
+    assert options == same | for_own_tasks
     assert options >= {"--config", "--filter", "--hosts", "--set", "--output", "--verbose"}
     one_host(workspace, closed_port)
     ends = [run(*argv, "--verbose", cwd=workspace) for argv in (script, (PROGRAM, runbook))]

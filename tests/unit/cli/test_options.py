@@ -186,7 +186,7 @@ def test_a_runbook_offers_every_option_that_applies_to_it_and_no_other(nr: Norni
     keywords = set(signature(runbook).parameters) - {"nr"}
     shown = {option.name: option.default.default for option in typer_parameters(runbook)}
     no_options = {"ask", "offer", "executor", "results", *(() if name == "usage" else ["last"])}
-    assert set(shown) - set(CommonOptions._fields) == keywords - no_options - {"builtin"}
+    assert set(shown) - set(CommonOptions._fields) == keywords - no_options
     session = {option for option in shown if option in CommonOptions._fields and option not in runbook.extra_options}
     assert session == {
         option for option in CommonOptions._fields if REQUIRED_ARGUMENTS.get(option, "events") in keywords

@@ -102,17 +102,15 @@ def test_a_file_that_never_reads_its_options_is_an_error(tmp_path: Path, option:
     assert (done.code, done.err) == (2, Mentions("script(own)", "`--`", lines=1))
 
 
-@pytest.mark.parametrize(
-    "start",
-    [
-        (PROGRAM, "run", "own.py", "--dry-run"),
-        (PROGRAM, "run", "own.py", "--", "--dry-run"),
-        (sys.executable, "own.py", "--dry-run"),
-    ],
-)
-def test_a_dry_run_holds_from_the_start_in_all_threads(tmp_path: Path, start: tuple[str, ...]) -> None:
-    (write_fleet(tmp_path, [""]) / "own.py").write_text(f"{HEAD}roll()\n{IN_THREAD}script(deploy)")
-    assert run(*start, cwd=tmp_path).out.splitlines()[:2] == ["dry", "dry"]
+@pytest.mark.parametrize("words", [("--dry-run",), ("--", "--dry-run")])
+def test_a_dry_run_holds_from_the_start_in_all_threads(tmp_path: Path, words: tuple[str, ...]) -> None:
+    done = run_source(tmp_path, f"{HEAD}roll()\n{IN_THREAD}script(deploy)", *words)
+    assert done.out.splitlines()[:2] == ["dry", "dry"]
+
+
+def test_under_python_a_dry_run_holds_from_the_call_of_script(tmp_path: Path) -> None:
+    (write_fleet(tmp_path, [""]) / "own.py").write_text(f"{HEAD}try:\n    script(deploy)\nfinally:\n    roll()")
+    assert run(sys.executable, "own.py", "--dry-run", cwd=tmp_path).out.splitlines()[-1] == "dry"
 
 
 def test_a_dry_run_holds_in_a_worker_from_its_start(tmp_path: Path) -> None:

@@ -7,7 +7,7 @@ import pytest
 
 import nornir_etcd
 from nornir_etcd.runbooks.catalogue import commands
-from nornir_etcd.runbooks.custom.files.workspace_file import find_runbook_file
+from nornir_etcd.runbooks.custom.files.workspace_file import find_runbook_file, load_runbook
 from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, RUNBOOKS, run
 from tests.unit.releases import RELEASES
@@ -92,7 +92,7 @@ def test_a_shipped_file_is_found_once_it_is_changed(workspace, name):
     path = workspace / "runbooks" / f"{name.removesuffix('_apply')}.py"
     path.write_bytes(b"\xef\xbb\xbf# caf\xc3\xa9\r\n" + path.read_bytes())
     file = find_runbook_file(workspace, commands()[name])
-    assert (file.path, file.problem) == (f"runbooks/{path.name}", "")
+    assert (file.path, load_runbook(file, workspace).__name__) == (f"runbooks/{path.name}", name)
 
 
 @pytest.mark.parametrize(
@@ -100,15 +100,21 @@ def test_a_shipped_file_is_found_once_it_is_changed(workspace, name):
     [
         "import nornir_etcd\nnornir_etcd.deploy(nornir_etcd.load_workspace())\n",
         "# @runbook(options_of=nornir_etcd.deploy)\n",
-        OWN.replace("(options_of=nornir_etcd.COMMAND)", ""),
-        OWN.replace("COMMAND", "upgrade"),
+        "",
     ],
 )
-def test_a_file_without_such_a_runbook_is_not_imported(workspace, monkeypatch, text):
+def test_a_file_without_the_decorator_is_refused_without_an_import(workspace, monkeypatch, text):
     monkeypatch.chdir(workspace)
     save(workspace, "deploy", TOUCH + text)
-    assert find_runbook_file(workspace, nornir_etcd.deploy) is None
+    with pytest.raises(nornir_etcd.InventoryError, match=r"no `@runbook`.*builtin=True"):
+        nornir_etcd.deploy(nornir_etcd.load_workspace())
     assert not (workspace / "imported").exists()
+
+
+@pytest.mark.costly
+def test_a_plain_script_in_the_place_of_a_runbook_still_runs_by_itself(workspace):
+    save(workspace, "verify", "import nornir_etcd\nprint(nornir_etcd.verify(nornir_etcd.load_workspace()).exit_code)\n")
+    assert run(PROGRAM, "run", "runbooks/verify.py", cwd=workspace).out == "1\n"
 
 
 @pytest.mark.costly
@@ -120,39 +126,43 @@ def test_a_file_without_such_a_runbook_is_not_imported(workspace, monkeypatch, t
         (OWN.replace("words_of_the_site", "absent"), 3, "absent is missing"),
         (OWN + "raise SystemExit(0)\n", 13, "SystemExit"),
         (OWN.replace("ending=", "hosts="), 6, "every runbook has the argument hosts"),
-        (TOUCH + OWN + "script(own)\n", 14, "importing the file would run this"),
-        (TOUCH + OWN + "nornir_etcd.deploy(nornir_etcd.load_workspace())\n", 14, "importing the file would run this"),
-        (TOUCH + OWN + OWN.replace("own", "second"), 20, "expected one runbook"),
+        (OWN + "script(own)\n", 13, "would run a command"),
+        (OWN + "nornir_etcd.deploy(nornir_etcd.load_workspace('etcd'))\n", 13, "would run a command"),
+        (OWN + OWN.replace("own", "second"), 0, "found 2"),
     ],
 )
 def test_a_broken_file_is_one_line_and_reaches_the_outputs(workspace, text, line, word):
     save(workspace, "verify", text)
     done, report = report_of(workspace, "verify")
     assert (done.code, done.out) == (2, "")
-    assert done.err == Mentions(f"runbooks/verify.py: line {line}: ", word, "--builtin", lines=1)
+    assert done.err == Mentions("runbooks/verify.py: " + (f"line {line}: " if line else ""), word, "--builtin", lines=1)
     assert "runbooks/verify.py" in report["clusters"][0]["error"]
-    assert list(workspace.parent.rglob("imported")) == []
     assert report_of(workspace, "verify", "--builtin")[0].code == 1
 
 
 def test_a_file_in_utf_16_names_the_cause(workspace):
     (workspace / "runbooks/deploy.py").write_text(OWN, encoding="utf-16")
-    assert find_runbook_file(workspace, nornir_etcd.deploy).problem == Mentions("deploy.py", "UTF-8", lines=1)
+    with pytest.raises(nornir_etcd.InventoryError, match=r"deploy\.py.*UTF-8"):
+        nornir_etcd.deploy(nornir_etcd.load_workspace(workspace))
 
 
-def test_in_python_the_command_stays_the_built_in_one(workspace):
+def test_in_python_the_command_runs_the_file_with_its_own_arguments(workspace):
     save(workspace, "verify")
-    assert nornir_etcd.verify(nornir_etcd.load_workspace(workspace)).plan == []
+    nr = nornir_etcd.load_workspace(workspace)
+    assert [step.output for step in nornir_etcd.verify(nr, ending="!").plan] == ["hello!"]
+    assert nornir_etcd.verify(nr, builtin=True).plan == []
 
 
 @pytest.mark.costly
-@pytest.mark.parametrize("differing", [None, "verify.py", "words_of_the_site.py"])
+@pytest.mark.parametrize("differing", [None, "runbooks/verify.py", "runbooks/words_of_the_site.py", "company.py"])
 def test_a_worker_runs_the_same_file_or_refuses(workspace, differing):
     check = '@nornir_etcd.check.cluster("acme.own", "endpoint", "warning")\ndef _own(check): return check.ok("ok")\n'
-    save(workspace, "verify", OWN + check)
+    save(workspace, "verify", OWN.replace('"greet")\n', '"greet")\n    run.verify()\n') + check)
+    (workspace / "runbooks/words_of_the_site.py").write_text("from company import WORD\n")
+    (workspace / "company.py").write_text('WORD = "hello"\n')
     copy = copytree(workspace, workspace.with_name("worker"))
     if differing:
-        with (copy / "runbooks" / differing).open("a") as file:
+        with (copy / differing).open("a") as file:
             file.write(f"open({str(copy / 'imported')!r}, 'w').close()\n")
     environment = {"NORNIR_ETCD_WORKSPACE": str(copy), "PYTHONWARNINGS": "ignore"}
     done = run(PROGRAM, "verify", "--processes", "1", "--output", "report.json", cwd=workspace, env=environment)
@@ -161,4 +171,4 @@ def test_a_worker_runs_the_same_file_or_refuses(workspace, differing):
         assert (done.code, cluster["error"]) == (3, Mentions("worker on", differing, "same files", lines=1))
         assert not (copy / "imported").exists()
     else:
-        assert (done.code, [step["output"] for step in cluster["plan"]]) == (0, ["hello."])
+        assert (done.code, [step["output"] for step in cluster["plan"]]) == (1, ["hello."])

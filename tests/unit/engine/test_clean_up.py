@@ -67,6 +67,15 @@ def in_a_stack(run, work):
         run.read(task=work)
 
 
+def in_a_group(run, work):
+    try:
+        run.read(task=work)
+    except* ValueError:
+        pass
+    finally:
+        run.read(task=tidy)
+
+
 def report_of(nr, steps):
     try:
         return runbook(steps)(nr)
@@ -75,7 +84,7 @@ def report_of(nr, steps):
 
 
 @pytest.mark.parametrize("work", [fail, crash, interrupt])
-@pytest.mark.parametrize("form", [in_finally, in_a_helper, in_a_generator, in_a_stack])
+@pytest.mark.parametrize("form", [in_finally, in_a_group, in_a_helper, in_a_generator, in_a_stack])
 def test_clean_up_runs_and_nothing_after_it(nr, form, work):
     def steps(run):
         form(run, work)
@@ -84,10 +93,40 @@ def test_clean_up_runs_and_nothing_after_it(nr, form, work):
     assert [step.task_name for step in report_of(nr, steps).plan] == [work.__name__, "tidy"]
 
 
-def test_without_its_source_clean_up_is_recognised_by_the_exception(nr):
-    names = {"fail": fail, "tidy": tidy}
+@pytest.mark.parametrize("work", [fail, interrupt])
+def test_clean_up_is_recognised_without_its_source(nr, work):
+    names = {"fail": work, "tidy": tidy}
     exec("def steps(run):\n try: run.read(task=fail)\n finally: run.read(task=tidy)", names)  # noqa: S102 - as `python -c`
-    assert [step.task_name for step in report_of(nr, names["steps"]).plan] == ["fail", "tidy"]
+    assert [step.task_name for step in report_of(nr, names["steps"]).plan] == [work.__name__, "tidy"]
+
+
+def in_a_loop(run):
+    while run.read(task=tidy) and len(run.hosts) > 1:
+        pass
+
+
+def in_a_handler(run):
+    try:
+        raise KeyError  # noqa: TRY301 - as users write it
+    except KeyError:
+        run.read(task=tidy)
+
+
+def in_a_try(run):
+    try:
+        with ExitStack():
+            all(run.read(task=tidy) for _ in range(1))
+    finally:
+        pass
+
+
+@pytest.mark.parametrize("form", [in_a_loop, in_a_handler, in_a_try])
+def test_other_code_is_no_clean_up(nr, form):
+    def steps(run):
+        run.read(task=interrupt)
+        form(run)
+
+    assert [step.task_name for step in report_of(nr, steps).plan] == ["interrupt"]
 
 
 def test_failed_clean_up_ends_its_block_and_the_outer_one_still_runs(nr):

@@ -88,7 +88,7 @@ def test_every_argument_of_a_command_is_used(name: str) -> None:
     build = getattr(import_module(f"nornir_etcd.runbooks.commands.{name}"), f"{name}_command")
     parameters = inspect.signature(build).parameters
     records = [RunOptions, Confirmations, FindingFilter, FleetOptions, *(one.annotation for one in parameters.values())]
-    used = {"nr", *parameters, *(field for record in records for field in getattr(record, "_fields", ()))}
+    used = {"nr", "builtin", *parameters, *(field for record in records for field in getattr(record, "_fields", ()))}
     assert set(inspect.signature(commands()[name]).parameters) - used == set()
 
 

@@ -27,6 +27,7 @@ from nornir_etcd.report.html import to_html
 from nornir_etcd.report.model import ClusterReport, Outcome, Severity
 from nornir_etcd.runbooks.catalogue import commands
 from nornir_etcd.runbooks.commands import live_usage
+from nornir_etcd.runbooks.custom import sequence
 from tests.mentions import Mentions
 from tests.unit.program import PROGRAM, full_device, run
 from tests.unit.report import samples
@@ -68,6 +69,7 @@ class Clusters:
 def clusters(monkeypatch: pytest.MonkeyPatch) -> Clusters:
     found = Clusters()
     monkeypatch.setattr(one_cluster, "run_cluster", found.run)
+    monkeypatch.setattr(sequence, "_run_function", lambda _, __, session: found.run(None, None, session.cluster, None))
     # `usage` has a sequence of its own, in which the report takes the place of the situation.
     monkeypatch.setattr(live_usage, "read_cluster", lambda *arguments: found.run(*arguments[:4]))
     monkeypatch.setattr(live_usage, "cluster_report", lambda _, progress: progress.situation)

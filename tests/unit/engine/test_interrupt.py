@@ -17,15 +17,14 @@ from nornir.core.state import GlobalState
 from nornir.plugins.runners import SerialRunner
 
 from nornir_etcd import RunInterrupted, WholeInventory, deploy, interrupt
-from nornir_etcd.engine import fleet, one_cluster
+from nornir_etcd.engine import fleet
 from nornir_etcd.report.model import ClusterReport, Outcome
+from nornir_etcd.runbooks.custom import sequence
 from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from nornir_etcd.engine.context import RunContext
-    from nornir_etcd.model.cluster import Cluster
 
 CLUSTERS = ("east", "north", "west")
 
@@ -53,7 +52,8 @@ class Steps:
         self.begun: list[str] = []
         self.may_end = threading.Event()
 
-    def run(self, _command: object, _: Nornir, cluster: Cluster, run: RunContext) -> ClusterReport:
+    def run(self, *arguments: Any) -> ClusterReport:
+        *_, cluster, run = arguments
         for _number in range(3):
             if run.interrupted():
                 break
@@ -77,7 +77,7 @@ class Steps:
 @pytest.fixture
 def steps(monkeypatch: pytest.MonkeyPatch) -> Iterator[Steps]:
     found = Steps()
-    monkeypatch.setattr(one_cluster, "run_cluster", found.run)
+    monkeypatch.setattr(sequence, "run_steps", found.run)
     before = signal.signal(signal.SIGINT, signal.default_int_handler)
     yield found
     found.may_end.set()

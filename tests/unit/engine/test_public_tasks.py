@@ -12,9 +12,9 @@ from nornir.core.task import Result
 from nornir_etcd import tasks
 from nornir_etcd.apply.deployment import write
 from nornir_etcd.engine import cluster_tasks
-from nornir_etcd.engine.isolation import users_code
 from nornir_etcd.engine.public_tasks import disturbance, guard
 from nornir_etcd.engine.public_tasks.dry_run import public
+from nornir_etcd.engine.restraint import users_code
 from nornir_etcd.engine.scope import RunbookScope, in_runbook
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.member_state import MemberState

@@ -34,11 +34,12 @@ def test_every_code_has_one_heading() -> None:
 def test_no_finding_is_made_without_a_kind_on_the_page() -> None:
     declaration = r'\.(?:member|cluster)\(\s*"([a-z_]+\.[a-z_.]+)",'
     declared = {code for source in sources().values() for code in re.findall(declaration, source)}
-    assert declared == CODES - {"waiver.expired", *(kind.code for kind in codes.KINDS)}
+    assert declared == CODES - {"waiver.expired", "runbook.file", *(kind.code for kind in codes.KINDS)}
     makers = {
         path for path, source in sources().items() if re.search(r"(?m)^(?!class |>>> |\.\.\. ).*\bFinding\(", source)
     }
-    assert makers == {"checks/kinds.py", "checks/waivers.py", "checks/absence.py"}  # the last makes cluster.quorum
+    # The last one makes cluster.quorum.
+    assert makers == {"checks/kinds.py", "checks/waivers.py", "checks/runbook_files.py", "checks/absence.py"}
 
 
 def test_a_text_about_severities_names_the_worst() -> None:

@@ -11,7 +11,7 @@ from nornir_etcd.plan.step import Step
 from nornir_etcd.report.changes import changes_in, differences
 from nornir_etcd.report.markdown import to_markdown
 from nornir_etcd.report.model import ClusterReport, Report
-from nornir_etcd.report.reviewed_plan import reviewed_changes
+from nornir_etcd.report.reviewed_plan import read_plan, reviews_in
 from nornir_etcd.report.summary import exit_code
 from tests.mentions import Mentions
 from tests.unit.builders import NOW, deployed, differ
@@ -75,13 +75,14 @@ def test_the_difference_is_named(change, told):
 )
 def test_what_is_no_plan_of_this_run_is_an_error(plan, told):
     with pytest.raises(InventoryError, match=told):
-        reviewed_changes(plan, "deploy", ["other"])
+        reviews_in(read_plan(plan, "deploy"), ["other"])
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 def test_a_saved_plan_has_the_changes_of_its_report(tmp_path, encoding):
     (tmp_path / "plan.json").write_text(report(RESTART).model_dump_json(indent=1), encoding, newline="\r\n")
-    assert reviewed_changes(tmp_path / "plan.json", "deploy", ["c", "new"]) == {
+    reviews = reviews_in(read_plan(tmp_path / "plan.json", "deploy"), ["c", "new"])
+    assert {name: review.changes for name, review in reviews.items()} == {
         "c": changes_in([RESTART]),
         "new": set(),
     }

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 PACKAGE = Path(nornir_etcd.__file__).parent
 VERBS = (
     "access|ask|check|connect|copy|defragment|divert|find|finish|inspect|list|load|lock|look|move|pull|read|reboot|"
-    "rehearse|remove|replay|restart|restore|run|start|stop|test-restore|try|upload|watch|write"
+    "record|rehearse|remove|replay|restart|restore|run|start|stop|test-restore|try|upload|watch|write"
 )
 
 
