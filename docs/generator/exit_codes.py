@@ -92,6 +92,7 @@ CASES: Final[dict[str, dict[str, Any]]] = {
     "A check could not run, for example because a host was not reached.": _findings("unknown"),
     "A step failed.": {"outcome": "failed", "plan": [TEST_RESTORE_STEP.model_dump() | {"status": "failed"}]},
     "The run was [refused](refusals.md), for example because the cluster is locked.": {"outcome": "refused"},
+    "A runbook has [left work undone](../python/runbooks.md#what-is-left-undone).": {"outcome": "incomplete"},
     "A cluster failed without a failed step, for example because the run left it worse off.": {"outcome": "failed"},
     "A cluster was skipped, because another cluster failed or was unhealthy.": {"outcome": "skipped"},
 }

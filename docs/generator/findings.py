@@ -23,6 +23,7 @@ SUBJECTS: Final = {
     "Certificates": ("tls", "cert", "ca"),
     "Encrypted Secrets": ("encryption",),
     "Backups": ("backup",),
+    "Runbooks": ("runbook",),
     "Waivers": ("waiver",),
     "Slowness": ("slow",),
     "Before a change": ("preflight",),

@@ -10,6 +10,7 @@ from typing import Final
 from docs.generator.markdown import blocks, code, codes, table
 from docs.generator.settings import default_settings
 from nornir_etcd.apply.data.diversion import TABLE
+from nornir_etcd.apply.hosts.turn_marker import TURN_MARKERS
 from nornir_etcd.apply.nodes.marker import MARKER
 from nornir_etcd.apply.temporary_etcd.host_scripts import MEMORY_FOLDER_PREFIX
 from nornir_etcd.backups.catalogue import night_path
@@ -176,6 +177,7 @@ def _temporary() -> list[Row]:
         ),
         (HISTORY_FILE, 0o600, "The records of runs, for `history`. Its format is 1.", "its older half, above 512 KiB"),
         (MARKER, 0o600, "Names the runbook that has cordoned the host's node.", "when that runbook uncordons it"),
+        (f"{TURN_MARKERS}/*", 0o600, "Names a runbook whose tasks have not passed here.", "when they pass"),
         (f"{upload.UPLOAD_FOLDER}/*.part", 0o600, "An upload: an image, programs or a snapshot.", stale),
         (
             f"{upload.UPLOAD_FOLDER}/decoder-*",

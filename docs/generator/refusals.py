@@ -48,6 +48,8 @@ CODES: Final = {
     "Your own runbooks": {
         "turn.done_but_down": "A host counts as done, but its member or API server is down, or would not start again.",
         "turn.other_down": "Another host does not serve, and the runbook may have caused that.",
+        "turn.not_passed": "Your tasks have not passed on another member. Run them there, or pass `--skip-unfinished`.",
+        "runbook.incomplete": "The runbook has stopped, skipped a member, or not asked for steps that were due.",
         "drain.no_access": "The host is a Kubernetes node, but kubectl cannot read or identify that node.",
         "drain.bare_pod": "A drain would delete a Pod that no controller replaces.",
         "drain.empty_dir": "A drain would delete the data in a Pod's emptyDir volume.",
@@ -65,6 +67,7 @@ CODES: Final = {
         "confirm.loss": "Restored data would be missing or unusable. Follow the steps, or pass `--accept-loss`.",
         "confirm.no_margin": "One more failure would stop the cluster. Confirm with `--accept-no-margin`.",
         "confirm.repair": "A member would lose its data and join again. Confirm with `--yes`.",
+        "confirm.runbook": "Your runbook has a question, and nobody can be asked. Confirm with `--yes`.",
         "confirm.restore": "Data would be replaced, objects created, or a cluster retired. Pass `--confirm CLUSTER`.",
     },
     "Selection and plan": {

@@ -89,6 +89,7 @@ VALUES: Final[dict[type[Enum], dict[str, str]]] = {
         "planned": "A dry run has found steps to do.",
         "refused": "The request is not safe. `refusals` has the reasons.",
         "failed": "A step failed, or the cluster could not be processed.",
+        "incomplete": "Nothing has failed, but the runbook has left work undone. `refusals` says what.",
         "checked": "The command only reads.",
         "skipped": "The cluster was skipped: [another cluster](../how-to/fleets.md) failed or was unhealthy.",
     },
