@@ -28,7 +28,7 @@ QUICK = Budgeted(budget=120, seconds={LIFE: 80})
 CONTROL_PLANE = Budgeted(
     budget=570,
     seconds={
-        "tests/kubernetes/test_life.py::test_a_control_plane_is_adopted_upgraded_repaired_and_restored_under_writes": 509,
+        "tests/kubernetes/test_life.py::test_a_control_plane_is_adopted_upgraded_repaired_and_restored_under_writes": 523,
     },
 )
 """CI runs these one after the other, and no other test on hosts beside them."""
@@ -55,39 +55,40 @@ SECOND_LANE = Budgeted(
 """CI runs these two lists side by side, after the control plane. They use both cores, so a third list saves no time."""
 
 FILES = Budgeted(
-    budget=360,
+    budget=430,
     seconds={
-        "tests/contract/ssh/test_host_files.py": 3,
-        "tests/contract/ssh/test_push.py": 4,
-        "tests/contract/test_backup_create.py": 49,
-        "tests/contract/test_database_readers.py": 8,
+        "tests/contract/ssh/test_host_files.py": 5,
+        "tests/contract/ssh/test_push.py": 8,
+        "tests/contract/test_backup_create.py": 35,
+        "tests/contract/test_database_readers.py": 7,
         "tests/contract/test_etcd_tls.py": 2,
-        "tests/contract/test_identity.py": 8,
-        "tests/contract/test_object_search.py": 8,
+        "tests/contract/test_identity.py": 4,
+        "tests/contract/test_object_search.py": 5,
         "tests/contract/test_reading.py": 1,
         "tests/contract/test_restore_data.py": 6,
         "tests/contract/test_yaml_kubectl.py": 2,
         "tests/unit/apply/test_supervise.py": 5,
-        "tests/unit/plan/test_unfinished.py": 20,
-        "tests/unit/runbooks/test_between_the_steps.py": 10,
-        "tests/unit/runbooks/test_clean_up_and_gate.py": 8,
-        "tests/unit/runbooks/test_one_path.py": 12,
-        "tests/unit/runbooks/test_only_what_is_asked.py": 20,
-        "tests/unit/runbooks/test_reviewed_tasks.py": 10,
-        "tests/unit/simulation/test_harness.py": 12,
-        "tests/unit/simulation/test_simulation.py": 14,
-        "tests/unit/simulation/test_walk.py": 30,
-        "tests/unit/test_deploy_modes_only.py": 7,
-        "tests/unit/test_imports.py": 10,
-        "tests/unit/test_readme.py": 7,
+        "tests/unit/plan/test_unfinished.py": 25,
+        "tests/unit/runbooks/test_between_the_steps.py": 17,
+        "tests/unit/runbooks/test_clean_up_and_gate.py": 5,
+        "tests/unit/runbooks/test_one_path.py": 8,
+        "tests/unit/runbooks/test_only_what_is_asked.py": 29,
+        "tests/unit/runbooks/test_reviewed_tasks.py": 22,
+        "tests/unit/simulation/test_harness.py": 19,
+        "tests/unit/simulation/test_simulation.py": 23,
+        "tests/unit/simulation/test_walk.py": 91,
+        "tests/unit/test_deploy_modes_only.py": 3,
+        "tests/unit/test_imports.py": 5,
+        "tests/unit/test_readme.py": 4,
         "tests/unit/test_refusals.py": 1,
-        "tests/unit/test_releases.py": 154,
-        "tests/unit/test_spelling.py": 2,
-        "tests/unit/test_tiers.py": 6,
+        "tests/unit/test_releases.py": 61,
+        "tests/unit/test_spelling.py": 3,
+        "tests/unit/test_tiers.py": 11,
     },
 )
 """CI runs the contract tests and the `costly` unit tests of these files, in one process beside the control plane. It
-leaves out those that are marked `long`, or that need hosts."""
+leaves out those that are marked `long`, or that need hosts. With `make check`, the budget fills the control
+plane's time."""
 
 LISTS = {"few": (QUICK,), "some": (QUICK, CONTROL_PLANE, FIRST_LANE, SECOND_LANE, FILES)}
 """By the value of TRIES."""
