@@ -114,7 +114,9 @@ CODES: Final = {
         "data.obsolete": "The data is that of a removed member, or of a replaced cluster.",
         "data.lost": "The member has lost its data, or a part of it.",
         "data.unmounted": "The data directory belongs on a disk that is not mounted.",
-        "data.corrupt": "A member's data is corrupt.",
+        "data.damaged": "etcd cannot start on the member's data.",
+        "data.divergent": "A member has [other data](../incidents/different-data.md) than the others.",
+        "data.corrupt": "etcd has raised the alarm CORRUPT, or its alarms cannot be read.",
         "data.unreadable": "A member's data cannot be read.",
         "data.elsewhere": "The member's data is not in `etcd_data_dir`. See "
         "[Move the data to its own disk](../incidents/slow.md#move-the-data-to-its-own-disk).",
@@ -190,8 +192,9 @@ CODES: Final = {
         "undelete.terminating": "The namespace is still being deleted. Further lines name what holds it.",
         "undelete.unreadable": "None of the objects can be read, for example because an encryption key is missing.",
         "restore.source": "There is no usable backup or snapshot.",
-        "restore.choice": "The backups have several lineages. Choose a backup with `--backup`.",
-        "restore.candidate": "One of the backups to choose from: the last one of a lineage.",
+        "restore.choice": "The backups have several lineages, or the newest may have wrong data. Choose a backup "
+        "with `--backup`.",
+        "restore.candidate": "One of the backups to choose from.",
         "restore.version": "`etcd_version` does not fit the release that wrote the data.",
         "restore.quota": "The database is too large for `etcd_quota_backend_bytes`.",
         "restore.space": "A host or the controller has too little space.",

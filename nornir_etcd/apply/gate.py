@@ -18,8 +18,8 @@ from nornir_etcd.observe.apiserver import observe_readiness
 from nornir_etcd.observe.gate import observe_for_gate
 from nornir_etcd.observe.snapshots import with_snapshot_hashes
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.alarms import corrupt_alarms
 from nornir_etcd.plan.apiserver.reliance import apiservers_failing_without, apiservers_starting_beside
-from nornir_etcd.plan.corruption import corrupt_alarms, needs_snapshots
 from nornir_etcd.plan.data.maintenance import step_refusal
 from nornir_etcd.plan.deployment.diffs import definition_diffs
 from nornir_etcd.plan.deployment.images import image_difference, image_remedy
@@ -30,6 +30,7 @@ from nornir_etcd.plan.gate.dangers import gate_facts
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.gate.start import starts_to_try
 from nornir_etcd.plan.gate.steps import ask_gate, wave_questions, wave_refusal
+from nornir_etcd.plan.sides import needs_snapshots
 from nornir_etcd.plan.start.verdict import TrialResult
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.unknown import Maybe

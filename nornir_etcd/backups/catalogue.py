@@ -18,6 +18,7 @@ from nornir_etcd.model.backup_manifest import (
     MisdatedBackups,
     RestoreTestFailure,
     RestoreTestResult,
+    Taint,
     normalise_text_file,
 )
 from nornir_etcd.model.backup_order import MAX_CLOCK_SKEW, in_saved_order, is_in_future
@@ -111,6 +112,13 @@ def read_test_restores(
     success = read_test_restore_result(store, backup) if f"{backup.id}.proof" in names else None
     failure = read_record(store, backup.failure, RestoreTestFailure) if f"{backup.id}.failed" in names else None
     return failure if failure and failure.overrules(success) else success
+
+
+def read_taint(store: Store, manifest: BackupManifest, names: Collection[str]) -> Taint | None:
+    """Return the mark of a backup that may have wrong data; None if it has none. `names` are its folder's files."""
+    if manifest.taint or f"{manifest.backup.id}.tainted" not in names:
+        return manifest.taint
+    return read_record(store, manifest.backup.mark, Taint) or Taint(has_majority=True)
 
 
 def read_record[Record: BaseModel](store: Store, path: str, kind: type[Record]) -> Record | None:
@@ -231,7 +239,8 @@ def read_newest_backups(store: Store, cluster: str, peer_urls: Iterable[str] = (
         ages = ages._replace(history=_read_history(store, cluster, names, peer_urls))
     for manifest in ages.history.manifests[-1:]:
         if manifest.backup in complete[-1:] and manifest.archive:
-            return ages._replace(path=manifest.path_in(store.place), size=manifest.archive.size, lacks=manifest.lacks)
+            ages = ages._replace(path=manifest.path_in(store.place), size=manifest.archive.size, lacks=manifest.lacks)
+            return ages._replace(taint=read_taint(store, manifest, names))
     return ages
 
 

@@ -11,12 +11,13 @@ from nornir_etcd.backups.catalogue import (
     read_saved_order,
     read_sound_manifests,
     read_start_records,
+    read_taint,
     read_test_restores,
 )
 from nornir_etcd.backups.files import ABANDONED_SECONDS
 from nornir_etcd.backups.store import Store
 from nornir_etcd.model.backup_manifest import Backup, BackupManifest, RestoreTestFailure, RestoreTestResult
-from nornir_etcd.model.backup_order import is_in_future, kept_for_upgrades
+from nornir_etcd.model.backup_order import is_in_future, kept_for_divergence, kept_for_upgrades
 from nornir_etcd.model.lineage import BackupHistory, split_into_lineages
 from nornir_etcd.settings.defaults import Settings
 
@@ -49,7 +50,8 @@ def prune_backups(store: Store, cluster: str, keep: RetentionPolicy, *, dry_run:
 
     The retention policy applies to each lineage separately, so the backups after an open break in the lineage do not
     displace the backups before the break. Beyond the policy, these backups stay: those before a recent or untested
-    upgrade, those that are dated in the future, and the last one that could not be restored, until a newer one passes.
+    upgrade, those that are dated in the future, the last one that could not be restored, until a newer one passes, and
+    the last one from before the members' data began to differ.
 
     Args:
         store: the store that has the backups.
@@ -73,7 +75,9 @@ def prune_backups(store: Store, cluster: str, keep: RetentionPolicy, *, dry_run:
         # A backup with a damaged manifest may belong to any lineage, so it is kept.
         manifests = tuple(read_sound_manifests(store, read_saved_order(store, cluster)))
         results = {manifest.backup: read_test_restores(store, manifest.backup, names) for manifest in manifests}
-        removed |= _surplus(BackupHistory(manifests, read_start_records(store, cluster, names)), results, keep, now)
+        tainted = {manifest.backup for manifest in manifests if read_taint(store, manifest, names)}
+        history = BackupHistory(manifests, read_start_records(store, cluster, names))
+        removed |= _surplus(history, results, tainted, keep, now)
     # Manifests are removed first: a backup without a manifest is not listed, and the next run removes its other files.
     for name in sorted(files, key=lambda name: (not name.endswith(".json"), name)):
         if files[name] in removed:
@@ -85,15 +89,16 @@ def prune_backups(store: Store, cluster: str, keep: RetentionPolicy, *, dry_run:
 def _surplus(
     history: BackupHistory,
     results: Mapping[Backup, RestoreTestResult | RestoreTestFailure | None],
+    tainted: Collection[Backup],
     keep: RetentionPolicy,
     now: datetime,
 ) -> set[Backup]:
-    """Return the backups to remove, given the results of their test restores."""
+    """Return the backups to remove, given the results of their test restores, and those that are marked."""
     tested = {backup for backup, result in results.items() if isinstance(result, RestoreTestResult)}
     kept = {manifest.backup for manifest in history.evidence}
     expired: set[Backup] = set()
     for manifests in _clusters(history):
-        kept.update(kept_for_upgrades(manifests, tested, now))
+        kept.update(kept_for_upgrades(manifests, tested, now), kept_for_divergence(manifests, tainted))
         by_id = {manifest.backup.id: manifest.backup for manifest in manifests}
         for backup_ids in split_into_lineages(by_id, history.breaks_of(manifests[-1])):
             lineage = [by_id[backup_id] for backup_id in backup_ids]

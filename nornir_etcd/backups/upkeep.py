@@ -54,7 +54,7 @@ class BackupListing(NamedTuple):
     """The backups that were found in one or more stores.
 
     Attributes:
-        backups: each manifest with the result of its last test restore, if any; by cluster, the oldest first.
+        backups: each manifest with its mark, and the result of its last test restore; by cluster, the oldest first.
         breaks: the breaks in the lineage of each cluster, by cluster name.
         errors: the reasons why stores or backups are missing from the list.
     """
@@ -90,12 +90,9 @@ def list_backups(stores: Sequence[ClusterStore]) -> BackupListing:
             names = store.names(cluster)
             for backup in catalogue.read_saved_order(store, cluster):
                 with _collecting_errors(listing.errors):
-                    listing.backups.append(
-                        (
-                            catalogue.read_backup_manifest(store, backup),
-                            catalogue.read_test_restores(store, backup, names),
-                        )
-                    )
+                    manifest = catalogue.read_backup_manifest(store, backup)
+                    manifest = manifest.model_copy(update={"taint": catalogue.read_taint(store, manifest, names)})
+                    listing.backups.append((manifest, catalogue.read_test_restores(store, backup, names)))
             listing.breaks[cluster] = catalogue.read_backup_history(store, cluster).breaks
     return listing
 

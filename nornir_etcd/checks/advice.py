@@ -1,13 +1,16 @@
-"""Rewrites remedies as manual steps, for a cluster that this program cannot change."""
+"""Rewrites the remedies whose command would refuse: the quorum is lost, or this program cannot change the cluster."""
 
 import re
+from collections.abc import Sequence
 
 from nornir_etcd.model.commands import command_line, quote_word
 from nornir_etcd.model.state import ClusterState, outsiders
+from nornir_etcd.plan.deployment.stopped import DEPLOY
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.instructions.deployment import flag_instructions
 from nornir_etcd.plan.instructions.etcdctl import ControllerFiles, etcdctl_on_controller
 from nornir_etcd.plan.instructions.members import membership_instructions, replacement_instructions, with_move_commands
+from nornir_etcd.plan.members.remedies import cannot_regain_quorum, quorum_remedy
 from nornir_etcd.report.model import Finding
 
 _STARTING_COMMANDS = "deploy|members (?:apply|plan)|recover|restore|upgrade"
@@ -16,6 +19,19 @@ _IMMEDIATE_REMEDY = r"((?:if the inventory is right, |remove this host from the 
 """The pattern for the start of a remedy whose steps are known now, because the inventory need not change first."""
 _MEMBERS_REMEDY = _IMMEDIATE_REMEDY.format(r"members apply(?: --hosts ([^ `]+))?[^`]*`: it (?!disarms)[^;]*")
 _DEPLOY_REMEDY = _IMMEDIATE_REMEDY.format(r"deploy(?:`(?=;|$)| --dry-run`[^;]*)")
+
+
+def with_quorum_advice(findings: Sequence[Finding], state: ClusterState) -> list[Finding]:
+    """Return the findings without the advice to start members, if too few of them could start for a quorum."""
+    if not cannot_regain_quorum(state):
+        return list(findings)
+    remedy = quorum_remedy(state)
+    return [
+        finding.model_copy(update={"remedy": remedy})
+        if finding.remedy.startswith(DEPLOY.removesuffix("`"))
+        else finding
+        for finding in findings
+    ]
 
 
 def with_commands(finding: Finding, desired: DesiredState, state: ClusterState) -> Finding:

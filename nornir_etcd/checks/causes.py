@@ -45,7 +45,7 @@ STOP_CAUSES = ("manifest.drift", "member.data", "member.missing")
 POSSIBLE_CAUSES: dict[str, tuple[str, ...]] = {
     "member.missing": ("cluster.split", "tls.peer_scheme"),
     "member.unexpected": ("tls.peer_scheme",),
-    "member.data": ("cluster.split", "member.missing"),
+    "member.data": ("cluster.split", "member.missing", "cluster.hash"),
     "container.down": ("host.ports", "cert.files", *STOP_CAUSES),
     "container.image": ("container.down", "manifest.drift", "member.version"),
     "container.restarts": ("container.down",),
@@ -254,6 +254,8 @@ def _can_explain(cause: Finding, finding: Finding) -> bool:
     is_same_member = cause.subject == finding.subject and cause.code not in {"member.missing", "cert.files"}
     if finding.code == "peer.mesh" and finding.severity is Severity.CRITICAL and is_same_member:
         return False  # This finding is about the member's peers, not about the member.
+    if cause.code == "cluster.hash" and finding.evidence.get("cause") != "data.divergent":
+        return False  # Lost or damaged data is a second fault.
     if "days_left" in cause.evidence and not _follows_from_expiry(cause, finding):
         return False
     lines = [line for text in cause.evidence.values() for line in text.splitlines() if line[:1] != " "]

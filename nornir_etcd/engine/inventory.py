@@ -152,6 +152,21 @@ def host_names(hosts: object, name: str = "hosts") -> list[str]:
     return list(dict.fromkeys(map(str, names)))
 
 
+def one_host(nr: Nornir, host: str | Host | None, option: str) -> str:
+    """Return the name of the one host that an argument names; empty for None.
+
+    Raises:
+        InventoryError: it names several hosts, or one that is not a member.
+    """
+    if host is None:
+        return ""
+    names = host_names(host, option)
+    if len(names) != 1:
+        raise InventoryError(f"{argument(option)}: expected one host, found {len(names)}")
+    check_selection(whole_inventory(nr), names, option)
+    return names[0]
+
+
 def check_selection(inventory: Inventory, hosts: Collection[str], option: str = "hosts") -> None:
     """Check that the selection is not empty, and that all selected hosts are in the group of the members.
 

@@ -14,14 +14,17 @@ from nornir_etcd.unknown import Maybe, Unknown
 
 
 def read_backup_times(state: ClusterState, stores: StorePool | None = None) -> tuple[datetime, ...]:
-    """Return the times of a cluster's backups, or no times if the backups belong to a previous cluster.
+    """Return the times of a cluster's backups that were not marked since; none if they are of a previous cluster.
 
     Raises:
         BackupError: the backup store cannot be read.
     """
     stores = stores or StorePool()
     with stores.lent(state.members[0].settings, state.name) as store:
-        times = tuple(backup.time for backup in list_complete_backups(store, state.name))
+        names = store.names(state.name)
+        times = tuple(
+            backup.time for backup in list_complete_backups(store, state.name) if f"{backup.id}.tainted" not in names
+        )
     present = current_data_of(state)
     if not times or present is None:
         return times

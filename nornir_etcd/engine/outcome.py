@@ -7,6 +7,7 @@ from datetime import UTC, datetime, timedelta
 from nornir_etcd.apply.stops import Stop, run_to_end
 from nornir_etcd.checks import KINDS, SUBJECTS, VERIFY_KINDS, cis, plugins, restarting, waivers
 from nornir_etcd.checks.absence import with_absence
+from nornir_etcd.checks.advice import with_quorum_advice
 from nornir_etcd.checks.causes import RANKS, with_causes
 from nornir_etcd.checks.data import backups
 from nornir_etcd.checks.facts import ClusterFacts
@@ -187,6 +188,7 @@ def _selected_findings(
     findings = [finding for finding in findings if selection.selects(finding.code)]
     if any(finding.severity in RANKS for finding in findings):
         findings = with_causes(findings, situation.evidence, (*KINDS, *plugins.check.kinds), shipped_checks)
+    findings = with_quorum_advice(findings, situation.state)
     if situation.backups is not None:
         findings = backups.with_restore_advice(findings, situation.evidence)
     if absence:

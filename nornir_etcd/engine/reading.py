@@ -12,6 +12,7 @@ from nornir_etcd.engine.backup_ages import start_reading_backups
 from nornir_etcd.engine.command import Command
 from nornir_etcd.engine.comparison import compare_snapshots
 from nornir_etcd.engine.context import RunContext
+from nornir_etcd.engine.divergence import keep_divergence
 from nornir_etcd.engine.nights import read_night
 from nornir_etcd.engine.situation import Situation, desired_state
 from nornir_etcd.etcd_client.borrowed import borrowed_files
@@ -29,8 +30,8 @@ from nornir_etcd.observe.logs import observe_milestones
 from nornir_etcd.observe.peers import observe_unlisted
 from nornir_etcd.observe.stuck import observe_processes, silent_processes
 from nornir_etcd.plan.certificates.installed import with_installed
-from nornir_etcd.plan.corruption import needs_snapshots
 from nornir_etcd.plan.data.exchange import in_present_modes
+from nornir_etcd.plan.sides import needs_snapshots
 from nornir_etcd.signers.store import store_of
 
 
@@ -66,6 +67,8 @@ def read_cluster(  # noqa: PLR0913 - the run, and how much to read
             cluster = as_found
             observation = _observe_for_command(command, nr, cluster, run, facts)
             inputs = (*inputs, unmoved)
+    if before:
+        observation = _with_earlier_logs(before, observation)
     if shared:
         shared.observation = observation
     desired = desired_state(nr, cluster, run, store, observation).with_inputs(*inputs)
@@ -75,7 +78,18 @@ def read_cluster(  # noqa: PLR0913 - the run, and how much to read
     situation.announce("observed")
     for read in command.reads:
         situation = read(situation)
-    return situation
+    return keep_divergence(situation)
+
+
+def _with_earlier_logs(before: Situation, observation: ClusterObservation) -> ClusterObservation:
+    """Keep the crash logs of the members that this run has stopped since. A stopped Pod loses its log."""
+    state = cluster_state(before.cluster, observation)
+    logs = {
+        member.name: before.observation.crash_logs[member.name]
+        for member in state.on(before.observation.crash_logs)
+        if member.is_stopped and member.data == before.state.member(member.name).data
+    }
+    return observation if state.member_list else replace(observation, crash_logs=observation.crash_logs | logs)
 
 
 def read_again(command: Command, before: Situation, facts: Fact) -> Situation:
@@ -132,7 +146,7 @@ def _observe_for_command(
         observation = with_compact_revisions(nr, cluster_state(cluster, observation))
     if reads_unlisted:
         observation = replace(observation, unlisted=observe_unlisted(nr, cluster, observation))
-    if (Fact.LOGS in facts or reads_unlisted) and any(host.has_crashed for host in observation.hosts.values()):
+    if (Fact.LOGS in facts or not only_reads) and any(host.has_crashed for host in observation.hosts.values()):
         observation = replace(observation, crash_logs=observe_crash_logs(nr, cluster, observation))
     if only_reads and silent_processes(observation):
         observation = replace(observation, processes=observe_processes(nr, cluster_state(cluster, observation)))

@@ -84,7 +84,7 @@ class NotScanned(Unknown):
 
 
 class DamagedDatabase(Unknown):
-    """The reason for a missing hash if the member's snapshot arrived whole, but its pages do not form a tree."""
+    """The reason for a missing value if a member's snapshot or files arrived whole, but are not valid."""
 
 
 IGNORED_SLOWEST_SAMPLES = 3

@@ -8,7 +8,7 @@ import json
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 from nornir_etcd.etcd.transport import ATTEMPT_NAME
 
@@ -21,7 +21,7 @@ MAX_FATAL_MESSAGES = 20
 
 _NO_IDENTITY = "its WAL does not identify its member"
 
-DAMAGE_PATTERNS = (
+_WAL_DAMAGE = (
     # ErrCRCMismatch in server/storage/wal/walpb/record.go. Bytes of the WAL were flipped, or overwritten with zeros.
     (r"\bwalpb: crc mismatch\b", "a record of its WAL does not have the checksum it was written with"),
     # validate of Config in go.etcd.io/raft: the ID comes from the WAL's second record, its metadata. The WAL is empty.
@@ -33,6 +33,8 @@ DAMAGE_PATTERNS = (
         r"\btocommit\(\d+\) is out of range \[lastIndex\(\d+\)\]",
         "entries that it has acknowledged are missing from its WAL",
     ),
+)
+_DATABASE_DAMAGE = (
     # ErrInvalid and ErrChecksum of bbolt, as reported by backend.go (3.4 with capnslog: cannot open database at PATH).
     # Both meta pages are overwritten, or the file is cut off before their end. Other errors in this place are about
     # disk, permissions or version.
@@ -58,10 +60,9 @@ DAMAGE_PATTERNS = (
 Each was observed with deliberately damaged data of 3.4.23, 3.5.16 or 3.5.30 (tests/contract/test_damage.py), and is in
 the sources of 3.4 to 3.6. The same test has passed with 3.6.14 and 3.7.1.
 
-Some messages are omitted because they may have other causes: SIGBUS ("unexpected fault address"), caused by a
-truncated database but also by an unreadable disk; "wal: max entry size limit exceeded" in 3.4, also caused by a request
-above 10 MB; "has already been bootstrapped", caused by a missing WAL but also by a wrong --data-dir; and any message
-with "no space left on device", "permission denied" or "version mismatch".
+Some messages are omitted because they may have other causes: "wal: max entry size limit exceeded" in 3.4, also caused
+by a request above 10 MB; "has already been bootstrapped", caused by a missing WAL but also by a wrong --data-dir; and
+any message with "no space left on device", "permission denied" or "version mismatch".
 """
 NO_DAMAGE = r"no space left|permission denied|version mismatch|input/output error|read-only file system"
 READY = "ready to serve client requests"
@@ -70,6 +71,10 @@ INCONSISTENT = "found data inconsistency with peers"  # InitialCheck of server/e
 _HASH_DIFFERS = "found different hash values from remote peer"  # from the same file
 _RESTARTING = "restarting local member"  # bootstrapWALFromSnapshot in server/etcdserver/bootstrap.go
 _NIL_POINTER = "nil pointer dereference"
+_BAD_ADDRESS = r"^fatal error: fault$|^runtime error: (?:index|slice bounds) out of range"
+"""How Go ends a program that reads beyond a mapped file, or beyond an array."""
+_STACK_FRAME = r"^(?!runtime[./]|panic\()([\w./-]+\.[\w(].*)\(.*\)$"
+"""A function in a stack trace, unless it is Go's own."""
 
 _CAPNSLOG = r"^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d+ C \| \S+: (.*)$"
 _PANIC = r"^(?:panic: |(?=fatal error: ))(.*)$"  # Go's own messages
@@ -84,6 +89,23 @@ _INVALID_FLAGS = "failed to verify flags"  # etcdmain/etcd.go
 _REJECTED = "rejected connection"  # Later releases append "on peer endpoint" (HandshakeFailure in embed/config.go).
 _REJECTED_3_4 = r'rejected connection from "([^"]{1,100})".{0,500}? DNSNames \["([^"]{1,300})"'
 _SAN_MISMATCH = "does not match any of DNSNames"  # checkCertSAN in client/pkg/transport/listener_tls.go
+
+
+class Damage(NamedTuple):
+    """Damaged data, as the log of an etcd shows it."""
+
+    text: str  # what is damaged, with etcd's message
+    is_in_database: bool  # If not, it is in the WAL, and the database can still be restored.
+
+
+class InitialCheck(NamedTuple):
+    """What etcd's initial corruption check has found before it stopped a member. Peers are named by their URLs.
+
+    The check asks every peer, and only logs those that do not answer with the member's own hash.
+    """
+
+    differing: tuple[frozenset[str], ...]  # the peers with other data, in groups with equal hashes
+    logged: frozenset[str]  # these, and the peers whose data could not be compared
 
 
 def fatal_messages(lines: Iterable[str]) -> list[str]:
@@ -101,8 +123,8 @@ def exit_reason(lines: Sequence[str]) -> str:
     return ""
 
 
-def find_damage(lines: Sequence[str]) -> str | None:
-    """Return the message in a log that shows damaged data, and its meaning; None if there is none.
+def find_damage(lines: Sequence[str]) -> Damage | None:
+    """Return the damaged data that a log shows; None if there is none.
 
     Args:
         lines: the whole log of one process. If etcd had started, the log shows no damage.
@@ -110,13 +132,21 @@ def find_damage(lines: Sequence[str]) -> str | None:
     if any(READY in line for line in lines):
         return None
     for message in fatal_messages(lines)[-MAX_FATAL_MESSAGES:]:
-        for pattern, meaning in DAMAGE_PATTERNS:
+        quoted = quoted_message(message)
+        for pattern, meaning in (*_WAL_DAMAGE, *_DATABASE_DAMAGE):
             if re.search(pattern, message) and not re.search(NO_DAMAGE, message):
-                return f"{meaning} ({quoted_message(message)})"
+                return Damage(f"{meaning} ({quoted})", is_in_database=(pattern, meaning) in _DATABASE_DAMAGE)
         # With an empty WAL, 3.7 crashes in bootstrap, before raft can refuse the ID 0.
         if _NIL_POINTER in message and any(map(_restarts_without_id, lines)):
-            return f"{_NO_IDENTITY} (member ID 0, then {quoted_message(message)})"
+            return Damage(f"{_NO_IDENTITY} (member ID 0, then {quoted})", is_in_database=False)
+        if re.search(_BAD_ADDRESS, message) and "/bbolt" in _crashed_function(lines):
+            return Damage(f"its database is cut off, or has unreadable pages ({quoted})", is_in_database=True)
     return None
+
+
+def _crashed_function(lines: Iterable[str]) -> str:
+    """Return the function in which a process has crashed: Go prints the stack of that goroutine first."""
+    return next((frame[1] for line in lines if (frame := re.match(_STACK_FRAME, line))), "")
 
 
 def _restarts_without_id(line: str) -> bool:
@@ -125,8 +155,8 @@ def _restarts_without_id(line: str) -> bool:
     return entry.get("msg") == _RESTARTING and entry.get("local-member-id") == "0"
 
 
-def initial_check_hashes(lines: Sequence[str]) -> dict[int, frozenset[str]] | None:
-    """Return the peers' URLs by their data hash, if etcd's initial corruption check stopped the member.
+def failed_initial_check(lines: Sequence[str]) -> InitialCheck | None:
+    """Return what etcd's initial corruption check has found, if it has stopped the member.
 
     The result is None if the check did not fail, or logged no hash. A difference does not show which hash is wrong.
     capnslog (3.4) does not log peer URLs.
@@ -134,12 +164,15 @@ def initial_check_hashes(lines: Sequence[str]) -> dict[int, frozenset[str]] | No
     if not any(INCONSISTENT in message for message in fatal_messages(lines)):
         return None
     peers = defaultdict[int, set[str]](set)
+    logged: set[str] = set()
     for entry in map(zap_fields, lines):
         peer_hash = entry.get("remote-peer-hash")
-        urls = entry.get("remote-peer-endpoints")
-        if entry.get("msg") == _HASH_DIFFERS and isinstance(peer_hash, int) and isinstance(urls, list):
-            peers[peer_hash] |= set(map(_text_or_empty, urls))
-    return {peer_hash: frozenset(urls) for peer_hash, urls in peers.items()} or None
+        listed = entry.get("remote-peer-endpoints")
+        urls = set(map(_text_or_empty, listed if isinstance(listed, list) else [entry.get("remote-peer-endpoint")]))
+        logged |= urls
+        if entry.get("msg") == _HASH_DIFFERS and isinstance(peer_hash, int) and isinstance(listed, list):
+            peers[peer_hash] |= urls
+    return InitialCheck(tuple(map(frozenset, peers.values())), frozenset(logged - {""})) if peers else None
 
 
 def rejected_peer_addresses(lines: Iterable[str]) -> dict[str, set[str]]:
@@ -191,6 +224,8 @@ def quoted_runtime_error(error: str) -> str:
 
 def _exit_message(line: str) -> str:
     """Return the message if the line is one with which a process exits; otherwise empty."""
+    if "panic" not in line and "fatal" not in line and " C | " not in line:  # Most lines need not be parsed.
+        return ""
     entry = zap_fields(line)
     if _text_or_empty(entry.get("level")) in {"panic", "fatal"}:
         return ": ".join(filter(None, (_text_or_empty(entry.get("msg")), _text_or_empty(entry.get("error")))))

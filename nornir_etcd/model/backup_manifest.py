@@ -8,6 +8,7 @@ from __future__ import annotations
 import hashlib
 import json
 import re
+from collections.abc import Collection
 from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Literal, NamedTuple
@@ -78,6 +79,11 @@ class Backup(NamedTuple):
     def failure(self) -> str:
         """The path of the record of the last time that the backup could not be restored, if there was one."""
         return f"{self.cluster}/{self.id}.failed"
+
+    @property
+    def mark(self) -> str:
+        """The path of the backup's `Taint`. The file only exists if doubt has fallen on it after it was saved."""
+        return f"{self.cluster}/{self.id}.tainted"
 
     @property
     def order(self) -> str:
@@ -181,6 +187,19 @@ class LineageRecord(StoredRecord):
     sample: KeySample  # the sample of keys at the backup's revision
 
 
+class Taint(StoredRecord):
+    """The mark of a backup that may have wrong data."""
+
+    has_majority: bool  # whether a majority had other data than its member; if not, the members had different data
+
+    @property
+    def reason(self) -> str:
+        """Why the backup is marked."""
+        if self.has_majority:
+            return "its member was later found to have other data than the majority"
+        return "the members had different data, and no majority showed which was right"
+
+
 class BackupManifest(StoredRecord):
     """The description of a backup: its cluster, its revisions, its checksums and its files.
 
@@ -211,6 +230,19 @@ class BackupManifest(StoredRecord):
     line: LineageRecord | None = None  # the lineage; None if an earlier release of nornir-etcd saved the backup
     key_archive: KeyArchive | None = None  # None if the whole archive is encrypted, or has only the database
     lacks: tuple[str, ...] = ()  # what a restore would miss: `V2_KEYS`, `UNREAD_FILES` or `NO_KEY`
+    member_id: str = ""  # the ID of the member that sent the database; empty if an earlier release saved the backup
+    same_data: tuple[
+        str, ...
+    ] = ()  # the IDs of the majority whose snapshots were equal to this one, if it was compared
+    differing: tuple[str, ...] = ()  # the IDs of the members whose data was known to be wrong, or was disputed
+    taint: Taint | None = None  # the mark that it had from the start; `catalogue.read_taint` also finds a later one
+
+    def may_come_from(self, member_ids: Collection[str]) -> bool:
+        """Return whether one of these members has sent the database. An older manifest only has the sender's name."""
+        name = self.flags.get("name", self.member)
+        named = [member.id for member in self.members if member.name == name]
+        senders = [self.member_id] if self.member_id else named or [member.id for member in self.members]
+        return any(sender in member_ids for sender in senders)
 
     @property
     def peer_urls(self) -> frozenset[str]:
@@ -229,8 +261,9 @@ class BackupManifest(StoredRecord):
 
     @property
     def warnings(self) -> tuple[str, ...]:
-        """A warning for each alarm that was active during the backup, with its consequence for a restore."""
-        return tuple(f"saved under the alarm {kind}{_REMEDIES.get(kind, '')}" for kind in self.alarms)
+        """A warning for its mark, and for each alarm during the backup, with its consequence for a restore."""
+        marked = [f"it is marked, because it may have wrong data: {self.taint.reason}"] if self.taint else []
+        return (*marked, *(f"saved under the alarm {kind}{_REMEDIES.get(kind, '')}" for kind in self.alarms))
 
     def path_in(self, place: str) -> str:
         """Return the path or URL of the backup's archive in the store at `place`."""

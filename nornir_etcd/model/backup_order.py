@@ -1,4 +1,4 @@
-"""Puts backups into the order in which they were saved, even if a clock was wrong, and finds those before an upgrade.
+"""Puts backups into the order in which they were saved, even if a clock was wrong, and finds those that must stay.
 
 A backup is named after the controller's time. If that was a year ahead for one night, the name stays the last one for a
 year, although the following backups have newer data. Two things prove a date wrong:
@@ -85,6 +85,25 @@ def kept_for_upgrades(
             is_replaced = any(later.backup in tested and len(_releases(later)) == 1 for later in manifests[position:])
             if not is_replaced or now - before.created_at < MIN_UPGRADE_BACKUP_AGE:
                 yield before.backup
+
+
+def kept_for_divergence(manifests: Sequence[BackupManifest], tainted: Collection[Backup]) -> Iterator[Backup]:
+    """Yield the backups that are the way back if the members' data differs, or turns out to differ.
+
+    These are the newest one that was compared, the newest one without a mark, and the last one before a divergence.
+    That one stays for as long as a backup from the time of the divergence does.
+
+    Args:
+        manifests: the backups of one cluster, oldest first.
+        tainted: the backups that are marked.
+    """
+    unmarked = [manifest for manifest in manifests if manifest.backup not in tainted]
+    compared = [manifest for manifest in unmarked if manifest.same_data]
+    yield from (manifest.backup for manifest in (*unmarked[-1:], *compared[-1:]))
+    in_doubt = {*tainted, *(manifest.backup for manifest in manifests if manifest.differing)}
+    for before, after in pairwise(manifest.backup for manifest in manifests):
+        if before not in in_doubt and after in in_doubt:
+            yield before
 
 
 def _releases(manifest: BackupManifest) -> set[str]:

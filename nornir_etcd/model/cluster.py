@@ -131,6 +131,7 @@ class Cluster:
         ca: PEM of the CA with which the controller verifies the members, if there is one.
         leaving: hosts that must no longer be members (etcd_member: absent).
         is_retiring: whether all hosts are absent. They then count as its members, for as long as it exists.
+        kept: the host whose data the operator has chosen, because no majority shows which data is right.
     """
 
     name: str
@@ -139,6 +140,7 @@ class Cluster:
     ca: bytes | None = field(default=None, repr=False)
     leaving: tuple[Member, ...] = ()
     is_retiring: bool = False
+    kept: str = ""
 
     @property
     def hosts(self) -> tuple[Member, ...]:

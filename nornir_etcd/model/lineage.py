@@ -38,6 +38,7 @@ from nornir_etcd.model.backup_manifest import (
     LineageBreak,
     RestoreTestFailure,
     RestoreTestResult,
+    Taint,
 )
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.night import NightRecord
@@ -206,6 +207,7 @@ class NewestBackups(NamedTuple):
         in_future: the backups that are dated in the future. They only count as the newest if there are no others.
         night: the store's record of the last run of `nightly`.
         lacks: what the newest backup lacks, as in its manifest.
+        taint: the mark of the newest backup, if it may have wrong data.
     """
 
     begun: datetime | None = None
@@ -217,6 +219,7 @@ class NewestBackups(NamedTuple):
     in_future: tuple[Backup, ...] = ()
     night: NightRecord | None = None
     lacks: tuple[str, ...] = ()
+    taint: Taint | None = None
 
 
 def break_reason(previous: BackupManifest, present: CurrentData) -> str:

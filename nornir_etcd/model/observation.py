@@ -109,6 +109,7 @@ class DataDirectory(NamedTuple):
     replaced: tuple[str, ...] = ()  # the tokens of restores that have replaced the data and are not complete
     former: tuple[tuple[int, int], ...] = ()  # member and cluster ID of all data that was set aside on the host
     least_index: int = 0  # the raft index at which the last WAL file begins; etcd begins one every 64 MB
+    log_damage: str = ""  # why the folder member/wal identifies no member, although it exists
 
     @property
     def is_replacing(self) -> bool:

@@ -46,6 +46,8 @@ the infix for removed data.
 REHEARSAL_PREFIX = ".rehearsal-"
 """The prefix of the temporary copy in the data directory on which an upgrade is rehearsed."""
 
+DIVERGENCE_FOLDER = "/var/lib/nornir-etcd-divergence"
+
 
 class Layout(NamedTuple):
     """The paths of etcd's certificates, data and manifest or unit on one host."""
@@ -217,6 +219,15 @@ class Layout(NamedTuple):
         return f"{self.guard}/snap/db"
 
     @property
+    def divergence(self) -> str:
+        """The path of the host's copy of `model.divergence.Divergence`.
+
+        It is named after the data directory, because a host may have several members, and two workspaces may have
+        different names for one cluster.
+        """
+        return f"{DIVERGENCE_FOLDER}/{self.data.strip('/').replace('/', '-')}.json"
+
+    @property
     def find_member(self) -> str:
         """The command that prints the member's process ID, or fails. It needs deployment/runtimes/identity.sh."""
         return shlex.join(["member_etcd", self.database, *self.deploy_mode.find_process])
@@ -251,7 +262,7 @@ class Layout(NamedTuple):
         """The files whose content an observation reads, besides the unit. None of them contains a secret."""
         ours = () if self.foreign else (f"{self.ca_dir}/{CERTIFICATE}",)
         starts = (self.pod, self.apiserver_manifest, self.former, self.other.former)
-        return tuple(dict.fromkeys((*self.certificates, *starts, *ours, *self.former_cas)))
+        return tuple(dict.fromkeys((*self.certificates, *starts, *ours, *self.former_cas, self.divergence)))
 
     @property
     def certificates(self) -> tuple[str, ...]:

@@ -22,12 +22,13 @@ from functools import partial
 from typing import Any
 
 from nornir.core import Nornir
+from nornir.core.task import Task
 
 from nornir_etcd.etcd.answers import Scrape
 from nornir_etcd.etcd.http_ports import NoHttp
 from nornir_etcd.etcd.metrics import read_metrics
 from nornir_etcd.etcd_client.http_route import forget_flags, remember_flags
-from nornir_etcd.etcd_client.route import KeptSession, lacks_files, switch_to_tunnel
+from nornir_etcd.etcd_client.route import KeptSession, borrow_if_needed, lacks_files, switch_to_tunnel
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.definition import advertised_address
@@ -47,7 +48,7 @@ from nornir_etcd.observe.metrics import observe_metrics
 from nornir_etcd.observe.new_writes import read_new_writes
 from nornir_etcd.observe.overload import overloaded_hosts
 from nornir_etcd.observe.parallel import run_on_hosts
-from nornir_etcd.unknown import NOT_ASKED, Unknown
+from nornir_etcd.unknown import NOT_ASKED, NOT_READ, Unknown
 from nornir_etcd.util.threads import ThreadPool
 
 Hosts = dict[str, HostObservation]
@@ -89,6 +90,17 @@ def observe(  # noqa: PLR0913 - the cluster, and what to read
             break
         observation = observe_once()
     return observation
+
+
+def observe_from_one_host(task: Task, cluster: Cluster) -> ClusterObservation:
+    """Observe only the task's host and its member, for a task that a user calls without an observation.
+
+    That shows the member list, and the record of members with other data, which every host has.
+    """
+    hosts = {member.name: HostObservation(member.name, error=NOT_READ) for member in cluster.members}
+    hosts[task.host.name] = observe_host(task, cluster, Fact.NONE).result
+    borrow_if_needed(task.host, task.nornir.config, cluster.member(task.host.name))
+    return ClusterObservation(time.time(), hosts, {task.host.name: observe_endpoint(task, cluster).result})
 
 
 def _observe_once(  # noqa: PLR0913 - as `observe`

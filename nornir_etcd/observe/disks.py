@@ -11,8 +11,8 @@ from nornir.core.inventory import Host
 from nornir.core.task import Task
 
 from nornir_etcd.deployment.runtimes.identity import IDENTITY
-from nornir_etcd.etcd.answers import MemberInfo
-from nornir_etcd.etcd.database import last_applied_entry, members_in_database, stored_cluster_version
+from nornir_etcd.etcd.answers import DamagedDatabase, MemberInfo
+from nornir_etcd.etcd.database import last_applied_entry, members_in_database, read_meta, stored_cluster_version
 from nornir_etcd.etcd.membership import current_members
 from nornir_etcd.etcd.raft_log import RaftLog, read_raft_log
 from nornir_etcd.etcd.versions import V2_CHECK, WITHOUT_V2, parse_version
@@ -74,7 +74,7 @@ def _read_disk(task: Task, cluster: Cluster, observation: ClusterObservation) ->
             partial(read_wal_folder, task.host, task.nornir.config, f"{folder}/wal", settings.etcd_host_timeout)
         )
     except ValueError as error:
-        return Unknown(f"{task.host.name}: {folder}/wal: {error}")
+        return DamagedDatabase(f"{task.host.name}: {folder}: {error}")
 
 
 def read_wal_folder(host: Host, config: Config, folder: str, timeout: float) -> Disk:
@@ -90,13 +90,15 @@ def read_wal_folder(host: Host, config: Config, folder: str, timeout: float) -> 
 
     Raises:
         RemoteError: the folder could not be read.
-        ValueError: the folder has no valid WAL.
+        ValueError: the folder has no valid WAL, or the database beside it is damaged.
     """
     script = "\n".join([_LIST_FUNCTION, shell_call("list", folder)])
     with add_timeout_remedy():
         listed = run_script(host, config, script, deadline=timeout, purpose=PURPOSE)
     rows = [line.split(" ", 2) for line in listed.stdout.decode().splitlines()]
     read = partial(read_part, host, config, f"{folder.removesuffix('wal')}snap/db", purpose="read the database")
+    if not read(read_meta(read).size - 1, 1):
+        raise ValueError("its database is cut off")
     committed = last_applied_entry(read)  # Read the database before the WAL, which may still grow.
     files: dict[str, bytes] = {}
     log: RaftLog | None = None

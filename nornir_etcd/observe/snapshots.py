@@ -6,7 +6,7 @@ all had the newest compaction.
 """
 
 from collections.abc import Callable, Mapping
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 
 from nornir.core import Nornir
 from nornir.core.task import Task
@@ -19,38 +19,86 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import known_status
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.observe.parallel import run_on_hosts
-from nornir_etcd.unknown import Maybe, Unknown
+from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 
 MAX_READINGS = 3
 """How often a member's snapshot is read, if the others have compacted all its revisions by the time they are read."""
+_COMPACTED = Unknown("the other members have compacted all revisions of its snapshot")
 BeginProgress = Callable[[str, int], Callable[[int], None]]
 """A function that takes a host's name and the size of its snapshot, and returns a callback for the bytes read."""
 
 
+@dataclass
+class Digests:
+    """The snapshots that have been read. The parts of `nightly` share them, so that each is only read once.
+
+    Attributes:
+        by_host: the digest of each member's snapshot, or why there is none.
+        member_ids: the member that each host had when it was last seen.
+        rejected: the hosts whose snapshot was not saved as a backup, because it is damaged or not the majority's.
+    """
+
+    by_host: dict[str, Maybe[Digest]] = field(default_factory=dict)
+    member_ids: dict[str, int] = field(default_factory=dict)
+    rejected: set[str] = field(default_factory=set)
+
+    @property
+    def _readable(self) -> dict[str, Digest]:
+        return {name: digest for name, digest in self.by_host.items() if isinstance(digest, Digest)}
+
+    @property
+    def outdated(self) -> list[str]:
+        """The hosts whose snapshots have no revision that the others still have."""
+        compacted = max((digest.compact_revision for digest in self._readable.values()), default=0)
+        return [name for name, digest in self._readable.items() if digest.revision < compacted]
+
+    def forget_replaced(self, observation: ClusterObservation) -> None:
+        """Forget the snapshots of members that somebody has replaced since. Their data is not the new members'."""
+        for name, endpoint in observation.endpoints.items():
+            status = known_status(endpoint)
+            if status and self.member_ids.setdefault(name, status.member_id) != status.member_id:
+                self.member_ids[name] = status.member_id
+                self.by_host.pop(name, None)
+
+    def added_to(self, observation: ClusterObservation) -> ClusterObservation:
+        """Return an observation with the hashes of these snapshots in place of its own."""
+        outdated = self.outdated
+        digests = [digest for name, digest in self._readable.items() if name not in outdated]
+        revision = min((digest.revision for digest in digests), default=0)
+        compacted = max((digest.compact_revision for digest in digests), default=0)
+        results = self.by_host | dict.fromkeys(outdated, _COMPACTED)
+        endpoints = dict(observation.endpoints)
+        for name in results.keys() & endpoints.keys():
+            result = results[name]
+            answer = result if isinstance(result, Unknown) else result.hash_kv(revision, compacted)
+            endpoints[name] = endpoints[name]._replace(hash=answer)
+        return replace(observation, endpoints=endpoints)
+
+
 def with_snapshot_hashes(
-    nr: Nornir, cluster: Cluster, observation: ClusterObservation, begin: BeginProgress = lambda *_: lambda _: None
+    nr: Nornir,
+    cluster: Cluster,
+    observation: ClusterObservation,
+    begin: BeginProgress = lambda *_: lambda _: None,
+    digests: Digests | None = None,
 ) -> ClusterObservation:
-    """Return a deep observation with new hashes, from the snapshots of the members that have answered."""
+    """Return an observation with new hashes, from the snapshots of the members that have answered.
+
+    The snapshots that `digests` lacks are read, and added to it.
+    """
+    digests = digests or Digests()
+    digests.forget_replaced(observation)
     statuses = {
         name: status
         for name, endpoint in observation.endpoints.items()
-        if (status := known_status(endpoint)) and isinstance(endpoint.hash, (HashKv, NotScanned))
+        if (status := known_status(endpoint))
+        and (endpoint.hash is NOT_READ or isinstance(endpoint.hash, (HashKv, NotScanned)))
     }
-    results: dict[str, Maybe[Digest]] = {}
-    unread = list(statuses)
     for _ in range(MAX_READINGS):
-        for name in unread:
-            results |= run_on_hosts(nr, digest_snapshot, hosts=[name], cluster=cluster, statuses=statuses, begin=begin)
-        digests = {name: digest for name, digest in results.items() if isinstance(digest, Digest)}
-        compacted = max((digest.compact_revision for digest in digests.values()), default=0)
-        unread = [name for name, digest in digests.items() if digest.revision < compacted]
-    revision = min((digest.revision for name, digest in digests.items() if name not in unread), default=0)
-    results |= dict.fromkeys(unread, Unknown("the other members have compacted all revisions of its snapshot"))
-    endpoints = dict(observation.endpoints)
-    for name, result in results.items():
-        answer = result if isinstance(result, Unknown) else result.hash_kv(revision, compacted)
-        endpoints[name] = endpoints[name]._replace(hash=answer)
-    return replace(observation, endpoints=endpoints)
+        for name in [name for name in statuses if name not in digests.by_host or name in digests.outdated]:
+            read = run_on_hosts(nr, digest_snapshot, hosts=[name], cluster=cluster, statuses=statuses, begin=begin)
+            digests.by_host |= read
+    return digests.added_to(observation)
 
 
 def digest_snapshot(

@@ -20,8 +20,10 @@ from nornir_etcd.plan.deployment import (
 from nornir_etcd.plan.deployment.diffs import definition_diffs
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.gate.apiservers import api_refusal
+from nornir_etcd.plan.member_data import judge_data
 from nornir_etcd.plan.members import data_directory
 from nornir_etcd.plan.members.planner import hosts_to_join, plan_members
+from nornir_etcd.plan.members.remedies import needs_replacing
 from nornir_etcd.plan.step import Plan, ordered_waves
 from nornir_etcd.plan.unlisted import never_started
 from nornir_etcd.plan.upgrade.policy import release_refusals
@@ -32,6 +34,8 @@ def plan_deploy(desired: DesiredState, state: ClusterState, store: StoreContent)
     lost = frozenset(member.name for member in state.members if member.replaced_cluster)
     if lost and state.member_list is None:  # First start the new cluster that has replaced the cluster of these hosts.
         return _plan_existing_members(desired, state, store, lost)
+    if starting := _plan_starts_first(desired, state, store):
+        return starting
     # If another tool built the cluster, that tool may have removed a host that is still in the inventory.
     new = hosts_to_join(state) if state.cluster.managed else hosts_to_join(state) & lost
     has_learner = len(state.voters) < len(state.listed)
@@ -45,6 +49,22 @@ def plan_deploy(desired: DesiredState, state: ClusterState, store: StoreContent)
             later = f"{', '.join(sorted(new))} will join after that"
             return planned._replace(again=True, notes=(*planned.notes, later))
     return plan_members(desired, state, store)
+
+
+def _plan_starts_first(desired: DesiredState, state: ClusterState, store: StoreContent) -> Plan | None:
+    """Plan only to start the members with whole data, if others have to be replaced; None if there is no such start.
+
+    A member can only be replaced while the others run, so its state must not keep them from starting.
+    """
+    verdicts = judge_data(state)
+    down = [member for member in state.members if member.name not in state.healthy]
+    whole = {member.name for member in state.members if verdicts[member.name].can_start}
+    unusable = frozenset(member.name for member in down if needs_replacing(member, verdicts[member.name], state))
+    stopped = desired.scope & whole - state.healthy
+    if not unusable or not stopped or (state.member_list is None and len(whole) < state.cluster.quorum):
+        return None
+    planned = _plan_existing_members(desired._replace(scope=stopped), state, store, unusable)
+    return planned if planned.steps else None
 
 
 def _plan_existing_members(

@@ -22,7 +22,7 @@ from nornir_etcd.runbooks.arguments import (
     ReviewedPlan,
 )
 from nornir_etcd.runbooks.calling import builtin_command, run
-from nornir_etcd.runbooks.membership_options import UpdateApiserver
+from nornir_etcd.runbooks.membership_options import Keep, UpdateApiserver
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -43,9 +43,11 @@ def members_apply(
     repair: Annotated[
         bool,
         Option(
-            "Let members with lost or corrupt data join again without asking. Their data is moved aside.", name="--yes"
+            "Let members with lost, damaged or divergent data join again without asking. Their data is moved aside.",
+            name="--yes",
         ),
     ] = False,
+    keep: Keep = None,
     purge: Annotated[bool, Option("Delete data directories of removed members instead of moving them aside.")] = False,
     remove_joining: Annotated[
         Collection[str],

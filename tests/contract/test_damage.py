@@ -15,13 +15,13 @@ import pytest
 from etcd3 import etcdrpc
 
 from nornir_etcd.etcd.answers import Alarm
-from nornir_etcd.etcd.log import fatal_messages, find_damage, initial_check_hashes
+from nornir_etcd.etcd.log import failed_initial_check, fatal_messages, find_damage
 from nornir_etcd.etcd.versions import FEATURE_GATES, has_feature
 from nornir_etcd.etcd_client.rpc import member_status
 from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import observe
-from nornir_etcd.plan.corruption import corruption_doubts, corruption_evidence
+from nornir_etcd.plan.member_data import data_doubts, data_to_replace
 from nornir_etcd.unknown import Unknown
 from tests.contract.etcd_cluster import EtcdCluster, Node
 from tests.contract.inventory import nornir
@@ -123,6 +123,7 @@ DAMAGED: dict[str, tuple[Damage, str]] = {
     ),
     "database emptied": (lambda data: os.truncate(database(data), 0), "database is missing, or older"),
     "database missing": (lambda data: database(data).unlink(), "database is missing, or older"),
+    "database cut": (lambda data: os.truncate(database(data), 16384), "cut off"),
     "pages overwritten": (
         lambda data: patch(database(data), 8192, b"\xa5" * (database(data).stat().st_size - 8192)),
         "pages of its database are overwritten",
@@ -130,7 +131,6 @@ DAMAGED: dict[str, tuple[Damage, str]] = {
 }
 ELSE: dict[str, Damage] = {
     "WAL missing": lambda data: shutil.rmtree(data / "member/wal"),  # as with a wrong --data-dir
-    "database cut": lambda data: os.truncate(database(data), 16384),  # SIGBUS, as of a disk that cannot be read
 }
 MENDED: dict[str, Damage] = {
     "nothing": lambda _: None,
@@ -220,7 +220,7 @@ def test_what_may_be_something_else_is_no_damage(stopped: Stopped) -> None:
         assert find_damage(lines) is None, name
     ended, lines = stopped.says(lambda _: None, "--no-such-flag=1")
     assert ended
-    assert (find_damage(lines), initial_check_hashes(lines)) == (None, None)
+    assert (find_damage(lines), failed_initial_check(lines)) == (None, None)
     ended, lines = stopped.says(lambda _: None, f"--listen-peer-urls={stopped.cluster.nodes[0].peer_url}")
     assert ended, lines[-3:]
     assert find_damage(lines) is None, lines
@@ -250,9 +250,29 @@ def test_the_initial_check_names_the_hashes_of_the_others(stopped: Stopped, rele
     ended, lines = stopped.says(change, check, ZAP)
     assert ended, lines[-3:]
     assert find_damage(lines) is None
-    found = initial_check_hashes(lines)
+    found = failed_initial_check(lines)
     assert found is not None, lines[-5:]
-    assert list(found.values()) == [frozenset(node.peer_url for node in stopped.cluster.nodes[:2])]
+    assert found.differing == (frozenset(node.peer_url for node in stopped.cluster.nodes[:2]),)
+
+
+def test_the_initial_check_logs_every_peer_that_does_not_agree(release: str, tmp_path: Path) -> None:
+    """So a peer that the log does not name has the same data."""
+    gated = has_feature(version_of(release), FEATURE_GATES)
+    check = "--feature-gates=InitialCorruptCheck=true" if gated else "--experimental-initial-corrupt-check=true"
+    cluster = EtcdCluster(tmp_path / "etcd", 5)
+    for node in cluster.nodes:
+        node.binary = programs(release, tmp_path) / "etcd"
+    with cluster:
+        member = with_data(cluster)
+        divergent, down, *_ = cluster.nodes
+        divergent.stop()
+        change(cluster.directory / divergent.name)
+        divergent.start()
+        cluster.wait_healthy(cluster.nodes[:-1])
+        down.stop()
+        ended, lines = member.says(lambda _: None, check, ZAP)
+        assert ended, lines[-3:]
+        assert failed_initial_check(lines) == (({divergent.peer_url},), {divergent.peer_url, down.peer_url})
 
 
 @pytest.mark.long
@@ -285,8 +305,8 @@ def test_a_member_whose_database_was_changed_is_found_by_its_hash(tmp_path: Path
         member.node.start()
         cluster.wait_healthy()
         found, observation = seen(cluster)
-        assert set(corruption_evidence(cluster_state(found, observation))) == {member.node.name}, observation.endpoints
-        assert corruption_doubts(cluster_state(found, observation)) == []
+        assert set(data_to_replace(cluster_state(found, observation))) == {member.node.name}, observation.endpoints
+        assert list(data_doubts(cluster_state(found, observation))) == []
 
 
 def test_a_corrupt_alarm_refuses_writes_and_neither_reads_nor_the_list(release: str, tmp_path: Path) -> None:
@@ -309,9 +329,9 @@ def test_a_corrupt_alarm_refuses_writes_and_neither_reads_nor_the_list(release: 
                 assert not any(isinstance(one.hash, Unknown) for one in observation.endpoints.values())
                 # Releases before 3.6 name whomever the leader contradicts. Later ones do so in their periodic check,
                 # and without SSH it is not known whether that is on.
-                assert corruption_evidence(state) == {}
+                assert data_to_replace(state) == {}
                 doubt = "releases before 3.6" if version_of(release).series < (3, 6) else "are not known"
-                assert doubt in "".join(corruption_doubts(state))
+                assert doubt in "".join(data_doubts(state))
                 if not restarted:
                     for node in cluster.nodes:
                         node.stop()

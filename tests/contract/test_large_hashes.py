@@ -19,7 +19,7 @@ from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe import snapshots
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.hashes import MAX_SCANNED_BYTES
-from nornir_etcd.plan.corruption import corruption_evidence
+from nornir_etcd.plan.member_data import data_to_replace
 from tests.contract.backups import TIMEOUT, cluster_of, database
 from tests.contract.clients import MIB, client_of, endpoints, put
 from tests.contract.inventory import nornir
@@ -175,4 +175,4 @@ def test_a_member_with_a_damaged_tree_is_corrupt(large):
         for match in re.finditer(re.escape(MARK), file.read()):
             file.seek(match.start() // 4096 * 4096)
             file.write(b"\xff" * 8)
-    assert corruption_evidence(compared(large)[0]) == {"m3": Mentions("damaged database")}
+    assert data_to_replace(compared(large)[0]) == {"m3": Mentions("damaged database")}

@@ -15,7 +15,7 @@ from nornir_etcd.etcd.log import find_damage
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.containers import observe_crash_logs
-from nornir_etcd.plan.corruption import corruption_evidence
+from nornir_etcd.plan.member_data import data_to_replace
 from tests.faults.faults import wait_for
 from tests.lab.workspace import MANIFEST, Workspace
 from tests.mentions import Mentions
@@ -50,7 +50,7 @@ def test_a_member_whose_wal_is_damaged_is_found_by_its_log(fresh_lab: Lab, tmp_p
         observation = observe(nr, cluster)
         logs = observe_crash_logs(nr, cluster, observation)
         assert set(logs) <= {"node-3"}
-        return corruption_evidence(cluster_state(cluster, replace(observation, crash_logs=logs)))
+        return data_to_replace(cluster_state(cluster, replace(observation, crash_logs=logs)))
 
     try:
         assert observe_crash_logs(nr, cluster, observe(nr, cluster)) == {}
@@ -67,7 +67,7 @@ def test_a_member_whose_wal_is_damaged_is_found_by_its_log(fresh_lab: Lab, tmp_p
         exited = next(container for container in host.containers if container.condition == "exited")
         created = replace(exited, id="0" * 64, state="CONTAINER_CREATED", attempt=exited.attempt + 1)
         observation.hosts["node-3"] = replace(host, containers=(created, exited))
-        assert find_damage(observe_crash_logs(nr, cluster, observation)["node-3"]) == Mentions("WAL", "checksum")
+        assert find_damage(observe_crash_logs(nr, cluster, observation)["node-3"]).text == Mentions("WAL", "checksum")
     finally:
         nr.close_connections()
 

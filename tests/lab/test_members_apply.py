@@ -238,7 +238,7 @@ def test_lost_and_damaged_data_are_repaired_and_a_foreign_learner_is_left_alone(
         listed = entries(workspace)
         refused = apply(workspace, NARROW, code=3)
         told = refused.cluster["refusals"]
-        assert any("--yes" in line and "is corrupt (" in line and "invalid database" in line for line in told), told
+        assert any("--yes" in line and "is damaged" in line and "invalid database" in line for line in told), told
         assert (state(workspace, 1, 2), entries(workspace)) == (before, listed)
         mended = apply(workspace, "--yes")
         assert steps(mended) == joined("node-3", "set-data-aside", "remove-member")

@@ -24,6 +24,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state, initial_cluster
 from nornir_etcd.observe.host import observe_host
+from nornir_etcd.observe.snapshots import Digests
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.backup import BackupOptions
 from nornir_etcd.plan.data.disks import Recovery
@@ -61,7 +62,13 @@ def _save_backup(task: Task, work: StepWork) -> Result:
     """Save a backup of the cluster."""
     accept = work.desired.get(BackupOptions, default=BackupOptions()).accept_new_line
     saved = save_backup(
-        task, work.cluster, work.observation, hosts=work.hosts, tell=work.report_progress, accept_new_line=accept
+        task,
+        work.cluster,
+        work.observation,
+        hosts=work.hosts,
+        tell=work.report_progress,
+        accept_new_line=accept,
+        compared=work.desired.find(Digests),
     )
     work.outcome.notes = saved.result.lines
     work.outcome.backup = saved.result.report

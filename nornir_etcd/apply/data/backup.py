@@ -20,6 +20,7 @@ from nornir_etcd.backups.archive import SourceFile, save_archive
 from nornir_etcd.backups.catalogue import list_complete_backups, read_backup_history, save_record
 from nornir_etcd.backups.retention import RetentionPolicy, prune_backups
 from nornir_etcd.backups.store import Store, backup_store
+from nornir_etcd.backups.taint import mark_tainted
 from nornir_etcd.etcd.metrics import read_metrics
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import BackupError, EtcdError
@@ -34,17 +35,22 @@ from nornir_etcd.model.backup_manifest import (
 )
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.definition import image_of
+from nornir_etcd.model.divergence import Divergence
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.lineage import BackupHistory, break_remedy, break_text
 from nornir_etcd.model.member_state import MemberState, known_status
-from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
+from nornir_etcd.model.observation import ClusterObservation, EndpointObservation
 from nornir_etcd.model.paths import KEY_MODE
+from nornir_etcd.model.state import cluster_state
+from nornir_etcd.observe.cluster import observe_from_one_host
 from nornir_etcd.observe.metrics import observe_metrics
+from nornir_etcd.observe.snapshots import Digests
 from nornir_etcd.observe.v2_keys import has_v2_keys, may_serve_v2
+from nornir_etcd.plan.sides import new_record
 from nornir_etcd.report.figures import plural, size
 from nornir_etcd.report.model import BackupReport
 from nornir_etcd.ssh.tunnel import existing_tunnel
-from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
+from nornir_etcd.unknown import Maybe, Unknown
 from nornir_etcd.util.threads import ThreadPool
 
 
@@ -128,6 +134,7 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
     hosts: Mapping[str, Host] | None = None,
     tell: Callable[[int, int], None] = lambda _arrived, _total: None,
     accept_new_line: bool = False,
+    compared: Digests | None = None,
     dry_run: bool | None = None,
 ) -> Result:
     """Save a backup of the cluster in the store of its settings (etcd_backup_store), from the host's member.
@@ -144,10 +151,11 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
     Args:
         task: the Nornir task.
         cluster: the host's cluster.
-        observation: known state of the hosts. Without it, the backup does not list the member's flags and image.
+        observation: known state of the hosts. Without it, only this host is read.
         hosts: the hosts from which to read these files, by name; if None, those of the task's inventory.
         tell: called with the bytes of the database that have arrived, and their total.
         accept_new_line: accept the current data as a new lineage, so that this backup closes all breaks.
+        compared: the other members' snapshots, if `nightly` has read them. This one is compared with them.
         dry_run: overrides Nornir's setting.
 
     Returns:
@@ -156,7 +164,7 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
 
     Raises:
         EtcdError: the member does not answer, there is no quorum, or the stream ended early.
-        BackupError: the store does not work.
+        BackupError: the store does not work, or the member is known to have other data than the majority.
         PkiError: the controller has no client certificate, or its CAs cannot be read.
         RemoteError: the tunnel to the member cannot be opened.
     """
@@ -164,7 +172,9 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
     store = backup_store(settings)
     if task.is_dry_run(dry_run):
         return Result(task.host, changed=True, diff=f"+ {store.place}/{cluster.name}: a backup\n")
-    job = _BackupJob(task, cluster, observation, task.nornir.inventory.hosts if hosts is None else hosts, store)
+    observation = observation or observe_from_one_host(task, cluster)
+    hosts = task.nornir.inventory.hosts if hosts is None else hosts
+    job = _BackupJob(task, cluster, observation, hosts, store, compared)
     try:
         manifest, notes = _save(job, tell, accept_new_line=accept_new_line)
     except EtcdError as error:
@@ -172,7 +182,9 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
             raise trouble from error
         raise
     policy = RetentionPolicy.from_settings(settings)
-    removed, problems = ((), ()) if cluster.is_retiring else _prune(store, cluster.name, policy)
+    state = cluster_state(cluster, compared.added_to(observation) if compared else observation)
+    record = new_record(state, manifest.created_at)
+    removed, problems = ((), ()) if cluster.is_retiring else _prune(store, cluster.name, policy, record)
     saved = SavedBackup(manifest, store.place, (*notes, *problems), removed, cluster.has_mutual_tls, problems)
     return Result(task.host, changed=True, diff=saved.diff, result=saved)
 
@@ -182,16 +194,17 @@ class _BackupJob(NamedTuple):
 
     task: Task
     cluster: Cluster
-    observation: ClusterObservation | None
+    observation: ClusterObservation
     hosts: Mapping[str, Host]
     store: Store
+    compared: Digests | None
 
 
 def _save(
     job: _BackupJob, report_progress: Callable[[int, int], None], *, accept_new_line: bool
 ) -> tuple[BackupManifest, list[str]]:
     """Stream the database of the task's host to the store. Return the manifest, and the notes about the backup."""
-    task, cluster, observation, hosts, store = job
+    task, cluster, observation, hosts, store, compared = job
     member = cluster.member(task.host.name)
     settings = member.settings
     with ThreadPool(1, "host files") as pool:
@@ -209,7 +222,7 @@ def _save(
     with stream_database(
         client, timeout=timeout, patience=settings.etcd_timeout, report_progress=report_progress
     ) as database:
-        snapshot = SnapshotFacts(cluster, member.name, database, history, observation, accept_new_line)
+        snapshot = SnapshotFacts(cluster, member.name, database, history, observation, accept_new_line, compared)
         manifest = _backup_manifest(created_at, cluster, state, database)
         manifest = manifest.model_copy(update={"releases": _running_releases(observation), "lacks": lacks})
         manifest, files = with_private_content(manifest, content)
@@ -225,10 +238,8 @@ def _save(
 
 def _read_v2_keys(job: _BackupJob, sender: MemberState) -> Maybe[bool]:
     """Return whether the cluster has keys of the v2 API. The result is only unknown if that API is known to be on."""
-    states = [sender]
-    if job.observation:
-        others = (member for member in job.cluster.members if member.name in job.hosts)
-        states += [MemberState.of(member, job.observation.hosts[member.name]) for member in others]
+    others = (member for member in job.cluster.members if member.name in job.hosts)
+    states = [sender, *(MemberState.of(member, job.observation.hosts[member.name]) for member in others)]
     enabled = next((state for state in states if state.has_switch("enable-v2")), None)
     asked = enabled or sender
     if not may_serve_v2(asked):
@@ -251,16 +262,15 @@ def _lineage_notes(snapshot: SnapshotFacts, misdated: tuple[str, ...]) -> Iterat
         yield f"{cluster.name}: {problem}; check the clock of this machine, and of the one that saved it"
 
 
-def _running_releases(observation: ClusterObservation | None) -> tuple[str, ...]:
-    statuses = map(known_status, observation.endpoints.values()) if observation else ()
+def _running_releases(observation: ClusterObservation) -> tuple[str, ...]:
+    statuses = map(known_status, observation.endpoints.values())
     return tuple(sorted({status.version for status in statuses if status}))
 
 
-def _sender_state(task: Task, cluster: Cluster, observation: ClusterObservation | None) -> MemberState:
+def _sender_state(task: Task, cluster: Cluster, observation: ClusterObservation) -> MemberState:
     """Return the state of the host's member. Its metrics are read if its host does not show its quota."""
     name = task.host.name
-    host = HostObservation(name, error=NOT_READ) if observation is None else observation.hosts[name]
-    state = MemberState.of(cluster.member(name), host)
+    state = MemberState.of(cluster.member(name), observation.hosts[name])
     if not isinstance(state.quota, Unknown):
         return state
     scrape = observe_metrics(task, cluster, {})
@@ -297,10 +307,17 @@ def _await_unused_time(store: Store, cluster: str) -> tuple[datetime, tuple[str,
     return now, tuple(backup_id for begun, backup_id in used.items() if begun > now)
 
 
-def _prune(store: Store, cluster: str, keep: RetentionPolicy) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Remove expired backups. Return the removed paths and notes about failures, which do not fail the new backup."""
+def _prune(
+    store: Store, cluster: str, keep: RetentionPolicy, divergence: Divergence | None
+) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """Remove expired backups. Return the removed paths and notes about failures, which do not fail the new backup.
+
+    The marks decide which backups stay. The run that has found a divergence may have had another store, or none.
+    """
     removed: list[str] = []
     try:
+        if divergence:
+            mark_tainted(store, cluster, divergence)
         removed += prune_backups(store, cluster, keep)
     except BackupError as error:
         return tuple(removed), (f"{cluster}: older backups were not removed: {error}",)
@@ -318,6 +335,7 @@ def _backup_manifest(
         cluster_id=hexadecimal(status.cluster_id),
         created_at=created_at,
         member=state.name,
+        member_id=hexadecimal(status.member_id),
         etcd_version=status.version,
         image=image_of(state.definition or ""),
         revision=database.revision,

@@ -74,7 +74,7 @@ def find_lineage_breaks(
     cluster: Cluster,
     database: DatabaseStream,
     digest: Digest,
-    observation: ClusterObservation | None,
+    observation: ClusterObservation,
 ) -> tuple[LineageBreak, ...]:
     """Return the lineage breaks: the points at which the cluster's data does not descend from its earlier backups.
 
@@ -115,7 +115,7 @@ def _has_other_data(previous: BackupManifest, digest: Digest) -> bool:
 
 
 def _dropped_peer_urls(
-    previous: BackupManifest, members: tuple[MemberInfo, ...], cluster: Cluster, observation: ClusterObservation | None
+    previous: BackupManifest, members: tuple[MemberInfo, ...], cluster: Cluster, observation: ClusterObservation
 ) -> frozenset[str]:
     """Return the peer URLs of voters that have vanished since the backup, if only one member is left.
 
@@ -124,7 +124,7 @@ def _dropped_peer_urls(
     """
     if len(members) > 1 or not cluster.declared:
         return frozenset()
-    directories = [host.data for host in observation.hosts.values()] if observation else []
+    directories = [host.data for host in observation.hosts.values()]
     removed_ids = {
         hexadecimal(number) for data in directories if not isinstance(data, Unknown) for number, _ in data.former
     }

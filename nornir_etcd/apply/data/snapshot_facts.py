@@ -7,14 +7,17 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 
+from nornir_etcd.apply.data.agreement import agreement_of
 from nornir_etcd.apply.data.database import DatabaseStream
 from nornir_etcd.apply.data.lineage import KUBE_SYSTEM, find_lineage_breaks, key_sample_of
+from nornir_etcd.etcd.answers import DamagedDatabase
 from nornir_etcd.etcd.digest import DigestBuilder
 from nornir_etcd.exceptions import BackupError, argument
 from nornir_etcd.model.backup_manifest import BackupManifest, LineageBreak, LineageRecord
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.lineage import BackupHistory
 from nornir_etcd.model.observation import ClusterObservation
+from nornir_etcd.observe.snapshots import Digests
 from nornir_etcd.unknown import Maybe, Unknown
 
 
@@ -25,6 +28,7 @@ class SnapshotFacts:
     Attributes:
         host: the host whose member sends the snapshot.
         history: the earlier backups, read before the snapshot began.
+        compared: the other members' snapshots, with which this one is compared.
         breaks: the breaks in the lineage before this backup; set by `describe`.
         has_kubernetes: whether the snapshot has the data of Kubernetes; set by `describe`.
     """
@@ -33,8 +37,9 @@ class SnapshotFacts:
     host: str
     database: DatabaseStream
     history: Maybe[BackupHistory]
-    observation: ClusterObservation | None
+    observation: ClusterObservation
     accept_new_line: bool
+    compared: Digests | None = None
     breaks: tuple[LineageBreak, ...] = ()
     has_kubernetes: bool = False
     _builder: DigestBuilder = field(default_factory=lambda: DigestBuilder(KUBE_SYSTEM))
@@ -47,7 +52,11 @@ class SnapshotFacts:
             yield chunk
 
     def describe(self, manifest: BackupManifest) -> BackupManifest:
-        """Return the manifest with the revision, the hash and the lineage of the whole snapshot."""
+        """Return the manifest with the revision, the hash and the lineage of the whole snapshot.
+
+        Raises:
+            BackupError: the snapshot is damaged, or has other data than the majority.
+        """
         with self._converting_errors():
             digest = self._builder.finish()
         hashed = digest.hash_kv(digest.revision, digest.compact_revision)
@@ -57,6 +66,7 @@ class SnapshotFacts:
             "compact_revision": hashed.compact_revision,
             "keys": digest.count_keys(digest.revision),
             "hash_kv": hashed.hash,
+            **agreement_of(self.cluster, self.observation, self.host, digest, self.compared)._asdict(),
         }
         sample = key_sample_of(digest)
         self.has_kubernetes = sample.namespace is not None
@@ -73,5 +83,8 @@ class SnapshotFacts:
         try:
             yield
         except ValueError as error:
+            if self.compared is not None:
+                self.compared.by_host[self.host] = DamagedDatabase(f"its snapshot is {error}")
+                self.compared.rejected.add(self.host)
             remedy = f"check its disk, and save the backup from another member with {argument('hosts')}"
             raise BackupError("its snapshot", host=self.host, found=str(error), remedy=remedy) from error

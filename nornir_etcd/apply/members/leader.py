@@ -9,16 +9,17 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.task_host import poll_until_ok
 from nornir_etcd.etcd_client import rpc
-from nornir_etcd.etcd_client.route import borrow_if_needed, etcd_client
+from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import EtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import known_status
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState, cluster_state, is_healthy, quorum_member_list
-from nornir_etcd.observe.member import observe_endpoint
+from nornir_etcd.observe.cluster import observe_from_one_host
 from nornir_etcd.observe.peers import route_by_entry
 from nornir_etcd.plan.gate.links import successors
 from nornir_etcd.plan.gate.question import Question
+from nornir_etcd.plan.member_data import suspects
 
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
@@ -55,7 +56,7 @@ def move_leader(
         return Result(task.host, changed=True, diff="another member leads\n")
     failure: EtcdError | None = None
     with _leader_client(task, cluster, observation, member_id) as client:
-        for candidate_id in _leader_candidates(task, cluster, observation, member_id):
+        for candidate_id in leader_candidates(task, cluster, observation, member_id):
             try:
                 return Result(
                     task.host, changed=rpc.transfer_leadership(client, to=candidate_id, timeout=MOVE_TIMEOUT_SECONDS)
@@ -114,15 +115,14 @@ def _leader_client(
             yield plugin.connection
 
 
-def _leader_candidates(task: Task, cluster: Cluster, observation: ClusterObservation | None, leader: int) -> list[int]:
+def leader_candidates(task: Task, cluster: Cluster, observation: ClusterObservation | None, leader: int) -> list[int]:
     """Return the IDs of the voters that may lead, starting with the one that has applied the most of the log.
 
-    In a run, the gate has made sure that at least one of these voters reaches all other members.
+    In a run, the gate has made sure that at least one of these voters reaches all other members. A member whose data
+    is wrong, or may be, is never among them.
     """
     name = task.host.name
-    if observation is None:
-        borrow_if_needed(task.host, task.nornir.config, cluster.member(name))
-        observation = ClusterObservation(0.0, {}, {name: observe_endpoint(task, cluster).result})
+    observation = observation or observe_from_one_host(task, cluster)
     status = known_status(observation.endpoints[name])
     member_list = quorum_member_list(observation)
     leader = leader or (status.member_id if status else 0)
@@ -134,6 +134,9 @@ def _leader_candidates(task: Task, cluster: Cluster, observation: ClusterObserva
     healthy = [voter_id for voter_id in voters if voter_id in applied_indexes]
     candidates = healthy or voters
     if all(member.name in observation.hosts for member in cluster.members):
-        objections = successors(Question("hand-over", cluster_state(cluster, observation), name, leader))
-        candidates = [voter_id for voter_id, objection in objections.items() if objection is None] or candidates
+        state = cluster_state(cluster, observation)
+        objections = successors(Question("hand-over", state, name, leader))
+        unfit = {host.entry.id for host in map(state.member, suspects(state)) if host.entry}
+        reaching = [voter_id for voter_id, objection in objections.items() if objection is None]
+        candidates = reaching or [voter_id for voter_id in candidates if voter_id not in unfit]
     return sorted(candidates, key=lambda voter_id: -applied_indexes.get(voter_id, 0))

@@ -9,6 +9,7 @@ from nornir_etcd.model.backup_manifest import NO_KEY, UNREAD_FILES, V2_KEYS, V2_
 from nornir_etcd.model.backup_order import MAX_CLOCK_SKEW, is_in_future
 from nornir_etcd.model.lineage import break_remedy, break_text, current_data_of
 from nornir_etcd.plan.data.progress import interrupted_hosts
+from nornir_etcd.plan.member_data import suspects
 from nornir_etcd.plan.members.absence import restore_remedy
 from nornir_etcd.report.figures import DAY, HOUR, duration, plural
 from nornir_etcd.report.model import Severity
@@ -119,6 +120,24 @@ def _check_content(check: Check) -> Findings:
         problem = "the newest backup has no CAs and keys, because the workspace has no key to encrypt them for"
         return check.advice(problem, "run `nornir-etcd init . --yes`, which creates one")
     return ()
+
+
+@check.cluster("backup.tainted", NOTHING, "warning", only=declared)
+def _check_mark(check: Check) -> Findings:
+    """Is the newest backup free of doubt about its data?
+
+    Cause: The member that sent it was later found to have other data than the majority, or no majority showed which
+    data was right. A `restore` without `--backup` refuses such a backup.
+
+    Remedy: Run `nornir-etcd backup create`. If there is no majority, first follow the finding `cluster.hash`.
+    """
+    newest = check.facts.backups
+    if newest is None or isinstance(newest, Unknown) or newest.taint is None:
+        return ()
+    remedy = "run `nornir-etcd backup create`"
+    if check.state.member_list is None or any(verdict.is_disputed for verdict in suspects(check.state).values()):
+        remedy = f"once the cluster is repaired, {remedy}"
+    return check.warning(f"the newest backup may have wrong data: {newest.taint.reason}", remedy)
 
 
 @check.cluster("backup.proven", NOTHING, "critical", settings=SETTINGS[:1], only=declared)

@@ -7,10 +7,10 @@ from nornir_etcd.etcd.answers import MemberStatus
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan import space
-from nornir_etcd.plan.corruption import corruption_evidence
 from nornir_etcd.plan.data.compaction import compacted_revision, decide_compaction
 from nornir_etcd.plan.data.leftovers import disk_space_fault
-from nornir_etcd.plan.members.data_directory import rejoin_remedy
+from nornir_etcd.plan.member_data import data_to_replace, suspects
+from nornir_etcd.plan.members.remedies import repair_remedy
 
 GUIDE = "https://etcd.io/docs/v3.5/op-guide/maintenance/"
 CORRUPTION = "https://etcd.io/docs/v3.5/op-guide/data_corruption/"
@@ -25,8 +25,8 @@ def alarm_remedy(kind: str, state: ClusterState, *, is_maintained: bool = False)
     """Return the remedy for an alarm of the given kind, such as NOSPACE."""
     if kind == "NOSPACE":
         return SEE_RUN if is_maintained else _nospace_remedy(state)
-    if corrupt := corruption_evidence(state):
-        return rejoin_remedy(*corrupt)
+    if suspects(state) or data_to_replace(state):
+        return repair_remedy(state)
     return f"find out which member has wrong data, and replace it; do not restart the others ({CORRUPTION})"
 
 

@@ -9,18 +9,17 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, ClusterState, Finding, MemberState, is_startable
 from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.etcd.http_ports import HTTP_URLS, NoHttp
-from nornir_etcd.etcd.log import START_ERROR, exit_reason, find_damage
+from nornir_etcd.etcd.log import START_ERROR, exit_reason
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.etcd.versions import live_path, ready_path, version_or_none
 from nornir_etcd.model.commands import run_instruction
 from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.plan.corruption import corruption_evidence
 from nornir_etcd.plan.deployment.images import image_difference, image_digests, image_remedy, short_digest
 from nornir_etcd.plan.deployment.releases import remedy_for
 from nornir_etcd.plan.deployment.stopped import DEPLOY, masked_unit_fault, missing_definition_remedy
-from nornir_etcd.plan.members.data_directory import rejoin_remedy
-from nornir_etcd.plan.members.lost_quorum import quorum_remedy
+from nornir_etcd.plan.members.data_directory import unusable_data_refusal
+from nornir_etcd.plan.members.remedies import start_remedy
 from nornir_etcd.plan.pod_start import kubelet_error, stopped_runtime, unstarted_pod
 from nornir_etcd.report.figures import DAY, moment, plural
 from nornir_etcd.unknown import Unknown
@@ -79,16 +78,17 @@ def _evaluate_container(check: Check, member: MemberState, container: Container 
     runs = container is not None and container.running
     if not runs and (fault := _why_nothing_starts(member, check.state)):
         return check.critical(fault.reason, fault.remedy)
+    start = start_remedy(check.state, member.name) if member.has_data else DEPLOY
     if container is None:
         log = member.deploy_mode.start_log
         message = ": ".join(filter(None, ("nothing has started etcd yet", kubelet_error(member))))
-        return check.critical(message, f"{DEPLOY}; if it does not start, read `{log}` there")
+        return check.critical(message, f"{start}; if it does not start, read `{log}` there")
     check = check.showing(run_id=container.id[:13], state=container.condition, restarts=container.attempt)
     if container.running:
         return check.ok(f"the {member.deploy_mode.run_noun} runs, {plural(container.attempt, 'restart')}")
     reason, remedy = explain_crash(member, check.state)
     log = runtime.log_command((member.host.last_run or container).id)
-    remedy = remedy or f"{DEPLOY}; if it does not start, read `{log}` there"
+    remedy = remedy or f"{start}; if it does not start, read `{log}` there"
     return check.critical(f"etcd does not run{reason and f': {reason}'}", remedy)
 
 
@@ -113,10 +113,8 @@ def explain_crash(member: MemberState, state: ClusterState) -> tuple[str, str]:
     lines = state.observation.crash_logs.get(member.name)
     if lines is None or isinstance(lines, Unknown):
         return "", ""
-    if damaged := find_damage(lines) or corruption_evidence(state).get(member.name):
-        return f"its data is damaged: {damaged}", rejoin_remedy(member.name) if state.member_list else quorum_remedy(
-            state
-        )
+    if unusable := unusable_data_refusal(member, state):
+        return unusable.problem, unusable.remedy
     if not (reason := exit_reason(lines)):
         return "", ""
     return _with_remedy(reason, member, state)

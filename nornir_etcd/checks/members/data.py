@@ -3,21 +3,16 @@
 from nornir_etcd.checks.data.maintenance import CORRUPTION
 from nornir_etcd.checks.kinds import BOTH, ENDPOINT, Check, Checks, Finding, MemberState
 from nornir_etcd.etcd.answers import HashKv
+from nornir_etcd.model.divergence import recorded_divergence
 from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
 from nornir_etcd.model.state import answers_as_listed
 from nornir_etcd.plan.deployment.origin import log_elsewhere
-from nornir_etcd.plan.hashes import (
-    Disagreement,
-    agreeing_majority,
-    are_current,
-    comparable_hashes,
-    damaged_databases,
-    hash_disagreement,
-    is_left_out,
-)
-from nornir_etcd.plan.members.data_directory import data_refusals, lacks_log, rejoin_remedy
-from nornir_etcd.plan.members.lost_quorum import quorum_remedy
+from nornir_etcd.plan.hashes import are_current, comparable_hashes, hash_disagreement, is_left_out
+from nornir_etcd.plan.member_data import difference, suspects
+from nornir_etcd.plan.members.data_directory import data_refusals
+from nornir_etcd.plan.members.remedies import repair_remedy
+from nornir_etcd.plan.sides import sides_of
 from nornir_etcd.report.figures import duration, moment
 from nornir_etcd.unknown import Unknown
 
@@ -25,10 +20,6 @@ HASH_CODE = "cluster.hash"
 COMPARED_AT_NIGHT = "compared_at_night"
 """The evidence key of a finding that this run has not made from its own hashes. Its value is a time, or `never`."""
 COMPARE_NOW = f"`nornir-etcd verify --check {HASH_CODE}`"
-NO_MAJORITY_REMEDY = (
-    "write no important data; take a snapshot of each member, find out which one has the right data, and replace "
-    f"the others one at a time ({CORRUPTION})"
-)
 
 check = Checks()
 
@@ -40,17 +31,17 @@ def _check_data(check: Check, member: MemberState) -> Finding:
     Severity: critical; advice if etcd keeps its WAL in another folder (`--wal-dir`), which commands that stop and start
     members refuse.
 
-    Cause: The member was never deployed, its disk is not mounted, its data was lost or is from another cluster, or
-    `etcd_data_dir` is wrong.
+    Cause: The member was never deployed, its disk is not mounted, its data was lost, is damaged or is from another
+    cluster, or `etcd_data_dir` is wrong.
 
     Remedy: Run the command in the finding: `nornir-etcd deploy` for a new cluster, `nornir-etcd members apply` to
-    replace a member whose data is lost, or `nornir-etcd restore` if no host has data and there are backups.
+    replace a member whose data is lost or damaged, `nornir-etcd recover` if too few members can start for a quorum, or
+    `nornir-etcd restore` if no host has data and there are backups.
     """
     data = check.require(member.host.error or member.host.data)
     check = check.showing(directory=member.settings.etcd_data_dir, state=data.state)
     if fault := next(data_refusals(member, check.state), None):
-        has_lost_quorum = lacks_log(data) and check.state.member_list is None
-        return check.critical(fault.reason, quorum_remedy(check.state) if has_lost_quorum else fault.remedy)
+        return check.critical(fault.reason, fault.remedy, cause=fault.code)
     if data.state != "member":
         message = "the member is prepared for its first start" if member.has_definition else "nothing is deployed"
         return check.critical(f"there is no data: {message}", "run `nornir-etcd deploy`")
@@ -73,14 +64,15 @@ def _check_hash(check: Check) -> Finding:
     `nightly`, which compares their snapshots. So does `verify` if you name this check, if kept hashes differ, or under
     the alarm CORRUPT.
 
-    Severity: advice if the comparison is left to `nightly`, and unknown if that has failed to make it. If `nightly` has
-    found different data, it stays critical until a member is replaced, or the next night finds the same data.
+    Severity: advice if the comparison is left to `nightly`, and unknown if that has failed to make it. Once a member is
+    found to have other data, it stays critical until that member is replaced, or a new comparison finds the same data.
+    The hosts keep a record of that.
 
     Cause: A member's data is damaged, by its disk or by a bug in etcd (see `version.bad`). If a compaction makes the
     hashes incomparable, the members are asked up to twice more. If the finding stays unknown, run it again.
 
     Remedy: If a majority agrees, replace the member that differs with the `nornir-etcd members apply` command in the
-    finding. Otherwise stop important writes, take a snapshot of each member, and find out which one is right.
+    finding. Otherwise stop important writes, find out which member is right, and name it with `--keep`.
     """
     hashes = {member.name: member.endpoint.hash for member in check.state.members}
     check = check.showing(
@@ -107,16 +99,30 @@ def _check_hash(check: Check) -> Finding:
 
 
 def _different_data_finding(check: Check) -> Finding | None:
-    if (differing := hash_disagreement(check.state)) is not None:
-        return _hash_mismatch_finding(check, differing)
-    for name, damage in damaged_databases(check.state).items():
-        remedy = rejoin_remedy(name) if agreeing_majority(check.state) else NO_MAJORITY_REMEDY
-        return check.critical(f"{name}: {damage}", remedy)
-    return None
+    state = check.state
+    differing = hash_disagreement(state)
+    if verdicts := suspects(state):
+        message = difference(verdicts)
+        recorded_at = sides_of(state).recorded_at
+        if recorded_at and not (differing and are_current(state)):
+            check = check.showing(**{COMPARED_AT_NIGHT: moment(recorded_at)})
+            message += f", as a comparison found at {moment(recorded_at)}"
+        return check.critical(message, repair_remedy(state))
+    if differing is None:
+        return None
+    compared = state.on(differing.hashes)
+    if strangers := [
+        host.name for host in compared if state.member_list and not answers_as_listed(host, state.member_list)
+    ]:
+        remedy = f"what answers at {', '.join(strangers)} is not a member of this cluster: check its address"
+        return check.critical(f"{', '.join(strangers)} {'have' if strangers[1:] else 'has'} other data", remedy)
+    return check.unknown("the members had different hashes at a compaction", f"run {COMPARE_NOW}")
 
 
 def _last_nights_finding(check: Check) -> Finding | None:
-    """Return the difference that `nightly` has found, unless a member was replaced or this run knows better."""
+    """Return the difference that `nightly` has found, if the hosts' record of it is not available, as without SSH."""
+    if recorded_divergence(check.state):
+        return None
     last = check.facts.night.comparison if check.facts.night else None
     listed = {hexadecimal(info.id) for info in check.state.listed}
     if last is None or not last.problem or are_current(check.state) or not listed.issuperset(last.member_ids):
@@ -138,22 +144,3 @@ def _left_to_the_night(check: Check) -> Finding:
         return check.advice(message, f"{remedy}; to do it now, run {COMPARE_NOW}", **{COMPARED_AT_NIGHT: "never"})
     age = duration(max(0.0, (check.facts.now - last.at).total_seconds()))
     return check.advice(message, f"{remedy}, which found it equal {age} ago", **{COMPARED_AT_NIGHT: moment(last.at)})
-
-
-def _hash_mismatch_finding(check: Check, differing: Disagreement) -> Finding:
-    """Return the finding for hashes that differ. If a majority agrees, it names the members that do not."""
-    state = check.state
-    if differing.majority:
-        remedy = rejoin_remedy(*differing.minority)
-        if non_members := [
-            host.name
-            for host in state.on(differing.minority)
-            if state.member_list and not answers_as_listed(host, state.member_list)
-        ]:
-            remedy = f"what answers at {', '.join(non_members)} is not a member of this cluster: check its address"
-        verb = "has" if len(differing.minority) == 1 else "have"
-        return check.critical(f"{', '.join(differing.minority)} {verb} other data than the majority", remedy)
-    return check.critical(
-        f"{', '.join(differing.hashes)} have different data, and no majority shows which is right",
-        NO_MAJORITY_REMEDY,
-    )

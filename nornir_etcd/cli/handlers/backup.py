@@ -33,6 +33,10 @@ def print_backups(config: Path, settings: list[str] | None, output_format: Liter
         print(json.dumps([_json_entry(*row, breaks.get(row[0].cluster, ())) for row in rows], indent=2))  # noqa: T201 - output of a command
     else:
         _print_table([_HEADINGS, *(_cells(*row) for row in rows)])
+        for manifest, _ in rows:
+            if manifest.taint:
+                marked = f"backup {manifest.backup.id} may have wrong data: {manifest.taint.reason}"
+                prompts.print_line(f"{manifest.cluster}: {marked}")
         for cluster, gaps in breaks.items():
             print_lineage_breaks(cluster, gaps)
     raise SystemExit(reporter.code)
@@ -143,6 +147,7 @@ def _json_entry(
         "proven_at": restore_result.at.isoformat() if isinstance(restore_result, RestoreTestResult) else None,
         "failure": restore_result.error if isinstance(restore_result, RestoreTestFailure) else None,
         "alarms": list(manifest.alarms),
+        "tainted": manifest.taint.reason if manifest.taint else None,
         "does_not_continue": [gap.after for gap in breaks if gap.after < manifest.backup.id],
     }
 

@@ -371,19 +371,20 @@ def _present_data(output: HostOutput, paths: Layout, content: tuple[str, ...]) -
     index = int(name[1], 16) if name else 0
     try:
         head = bytes.fromhex("".join(dump.split()))
-        return (
-            DataDirectory("member", *member_and_cluster_id(head), content, least_index=index)
-            if head
-            else _directory_without_wal(content, output["guard"])
-        )
     except ValueError as error:
         return Unknown(f"{paths.guard}/wal could not be read: {error}")
+    if not head:
+        return _directory_without_wal(content, output["guard"], "it is empty")
+    try:
+        return DataDirectory("member", *member_and_cluster_id(head), content, least_index=index)
+    except ValueError as error:
+        return _directory_without_wal(content, output["guard"], str(error))
 
 
-def _directory_without_wal(content: tuple[str, ...], guard: CommandOutput) -> DataDirectory:
+def _directory_without_wal(content: tuple[str, ...], guard: CommandOutput, damage: str) -> DataDirectory:
     if not content:
         return DataDirectory("empty")
     inside = tuple(f"member/{name}" for name in guard.stdout.splitlines() if name)
     if content == ("member",) and not guard.code and not inside:
         return DataDirectory("guard", content=content)
-    return DataDirectory("other", content=content + inside)
+    return DataDirectory("other", content=content + inside, log_damage=damage if "member/wal" in inside else "")

@@ -8,9 +8,9 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, list_disagreement, no_quorum_refusal
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.corruption import corruption_evidence
 from nornir_etcd.plan.data.backup_reason import OwnBackups, why_no_backup_counts
 from nornir_etcd.plan.desired import DesiredState
+from nornir_etcd.plan.member_data import difference, suspects
 from nornir_etcd.plan.step import Plan, Step
 
 MAX_BACKUP_AGE = timedelta(minutes=10)
@@ -32,13 +32,21 @@ def plan_backup(desired: DesiredState, state: ClusterState, _store: StoreContent
         return Plan(refusals=(no_quorum_refusal(state, "make a majority of its members healthy first"),), final=True)
     if unclear := list_disagreement(state):
         return Plan(refusals=(unclear.refusal("cluster.differing_lists", state.name),), final=True)
-    host = snapshot_sender(state, desired.scope)
+    host = backup_sender(state, desired.scope)
     if not host:
         return Plan(
             refusals=(Refusal("member.unhealthy", state.name, "none of the selected hosts has a healthy voter"),)
         )
     role = "the leader, with no follower available" if host == state.leader else "a follower, to spare the leader"
+    if differing := difference(suspects(state)):
+        role = f"this member, {'although' if host in suspects(state) else 'because'} {differing}"
     return Plan(((Step(host, Action.SAVE_BACKUP, f"from {role}"),),))
+
+
+def backup_sender(state: ClusterState, scope: Collection[str]) -> str:
+    """Return the host for a backup. If the selected members have wrong data, it is one of the other hosts."""
+    others = state.healthy if suspects(state).keys() & set(scope) else ()
+    return snapshot_sender(state, scope) or snapshot_sender(state, others)
 
 
 def with_backup_first(planned: Plan, desired: DesiredState, state: ClusterState) -> Plan:
@@ -64,8 +72,8 @@ def with_backup_first(planned: Plan, desired: DesiredState, state: ClusterState)
 def snapshot_sender(state: ClusterState, scope: Collection[str]) -> str:
     """Return the host whose member should send its database: a healthy follower, or else the leader.
 
-    A learner is never chosen, because it rejects the read which shows that no write is missing. Nor is a member with
-    corrupt data.
+    A learner is never chosen, because it rejects the read which shows that no write is missing. Nor is a divergent
+    member. One with disputed data is, because a backup that may be wrong is better than none.
 
     Args:
         state: the cluster's state.
@@ -75,10 +83,10 @@ def snapshot_sender(state: ClusterState, scope: Collection[str]) -> str:
         The host's name; empty if no member qualifies.
     """
     voters = {info.id for info in state.voters}
-    corrupt = corruption_evidence(state)
+    unfit = {name for name, verdict in suspects(state).items() if not verdict.has_database}
     candidates = [
         member.name
         for member in state.serving_hosts
-        if member.name in scope and member.name not in corrupt and member.entry and member.entry.id in voters
+        if member.name in scope and member.name not in unfit and member.entry and member.entry.id in voters
     ]
     return min(candidates, key=lambda name: name == state.leader, default="")

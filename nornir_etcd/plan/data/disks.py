@@ -13,12 +13,12 @@ from nornir_etcd.model.own_keys import uncommitted_writes
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.data.progress import RECOVERY_TOKEN_PREFIX
 from nornir_etcd.plan.data.restore_notes import format_age
+from nornir_etcd.plan.member_data import judge_data
+from nornir_etcd.plan.sides import sides_of
 from nornir_etcd.unknown import Unknown
 
 _MAX_SHOWN_WRITES = 20
 """Maximum number of uncommitted writes that are shown."""
-_FIRST_LEADERS_TERM = 2
-"""etcd gives term 1 to the entries with which it begins a log by itself."""
 
 
 class Recovery(NamedTuple):
@@ -26,11 +26,13 @@ class Recovery(NamedTuple):
 
     Attributes:
         lost: the hosts whose disk is gone for good, or must not be used.
+        keep: the host whose data is to be used, whatever the other disks have; empty to use the newest.
         write_again: whether to repeat the writes in the log that are not known to be committed.
     """
 
     lost: frozenset[str] = frozenset()
     write_again: bool = True
+    keep: str = ""
 
 
 class SourceDisk(NamedTuple):
@@ -62,11 +64,19 @@ def recovery_token(disk: Disk) -> str:
 
 
 def newest_disk(state: ClusterState, recovery: Recovery) -> SourceDisk | None:
-    """Return the newest surviving disk, by Raft's comparison of logs; None if there is none.
+    """Return the newest usable disk, by Raft's comparison of logs; None if there is none.
 
-    If a disk's log is damaged, only its database counts.
+    If a disk's log is damaged, only its database counts. Data that is or may be wrong is only used if it is named.
     """
-    usable = [source for source in source_disks(state, recovery) if source.disk.log.index]
+    verdicts = judge_data(state)
+    hosts = {name for name, verdict in verdicts.items() if verdict.has_database and not verdict.is_disputed}
+    if recovery.keep:
+        # A member that is known to have the same values may have later writes too.
+        equal = next((group for group in sides_of(state).others if recovery.keep in group), {recovery.keep})
+        hosts = {name for name in equal if verdicts[name].has_database or verdicts[name].state == "divergent"}
+    usable = [
+        source for source in source_disks(state, recovery) if source.disk.log.index and source.member.name in hosts
+    ]
     return max(usable, key=lambda source: source.rank, default=None)
 
 
@@ -84,17 +94,11 @@ def members_with_data(state: ClusterState, recovery: Recovery) -> list[MemberSta
 
 
 def startable_members(state: ClusterState, recovery: Recovery) -> list[MemberState]:
-    """Return the members that could start together, each with the data that it had.
-
-    An etcd that starts after its data was deleted writes a new log. That log has no entry of a leader, or belongs to a
-    new cluster. Such a member has forgotten the writes that it acknowledged, so it does not count.
-    """
-    logs = {source.member.name: source.disk.log for source in source_disks(state, recovery)}
-    had_leader = any(log.term >= _FIRST_LEADERS_TERM for log in logs.values())
-    unusable = {name for name, log in logs.items() if log.damage or (had_leader and log.term < _FIRST_LEADERS_TERM)}
+    """Return the members that could start together, each with the data that it had."""
+    verdicts = judge_data(state)
     clusters: defaultdict[int, list[MemberState]] = defaultdict(list)
     for member in members_with_data(state, recovery):
-        if member.name not in unusable and not isinstance(member.data, Unknown):
+        if verdicts[member.name].can_start and not isinstance(member.data, Unknown):
             clusters[member.data.cluster_id].append(member)
     return max(clusters.values(), key=len, default=[])
 
@@ -109,12 +113,18 @@ def disk_lines(state: ClusterState, recovery: Recovery) -> Iterator[str]:
         line = f"{member.name}: old log up to index {log.index} (term {log.term}), committed up to index {log.commit}"
         line += f", last written {age} ago"
         if newest is not None and member.name == newest.member.name:
-            line += "; the newest data"
+            line += "; the data to keep" if recovery.keep else "; the newest data"
         if log.damage:
             line += f"; its log is damaged ({log.damage}), which leaves only its database, without later writes"
         yield line
-    if newest is None:
-        return
+    for name, verdict in judge_data(state).items():
+        if not verdict.has_database and verdict.state in {"damaged", "divergent"} and name != recovery.keep:
+            yield f"{name}: not used: {verdict.problem}"
+    if newest is not None:
+        yield from _consequence_lines(state, recovery, newest)
+
+
+def _consequence_lines(state: ClusterState, recovery: Recovery, newest: SourceDisk) -> Iterator[str]:
     for member in state.members:
         if member.name in recovery.lost and member.host.error is not None:
             why = "it could revive the lost cluster beside the new one; once it is cleared, run `nornir-etcd verify`"

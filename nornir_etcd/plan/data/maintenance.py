@@ -17,8 +17,8 @@ from nornir_etcd.model.state import ClusterState, is_blind, list_disagreement, n
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan import space
 from nornir_etcd.plan.actions import DEFRAGMENTS, Action
+from nornir_etcd.plan.alarms import corrupt_alarms
 from nornir_etcd.plan.apiserver.reliance import apiservers_failing_without, is_used, single_member_apiservers
-from nornir_etcd.plan.corruption import corrupt_alarms
 from nornir_etcd.plan.data.backup import snapshot_sender, with_backup_first
 from nornir_etcd.plan.data.compaction import compacted_revision, decide_compaction
 from nornir_etcd.plan.data.leftovers import disk_space_fault
@@ -30,7 +30,7 @@ from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.gate.apiservers import last_apiserver
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.gate.voters import lost_quorum
-from nornir_etcd.plan.hashes import damaged_databases, hash_disagreement
+from nornir_etcd.plan.member_data import difference, suspects
 from nornir_etcd.plan.members.leaders import leader_steps
 from nornir_etcd.plan.quorum import HEALTHY_FIRST, margin_without
 from nornir_etcd.plan.start.verdict import BrokenTrial, TrialResult, start_fault
@@ -352,5 +352,5 @@ def _health_problems(state: ClusterState) -> Iterator[str]:
         yield "no member returns its alarms"
     if corrupt_alarms(endpoints):
         yield "etcd has raised a CORRUPT alarm"
-    if hash_disagreement(state) or damaged_databases(state):
-        yield "the members have different data"
+    if differing := difference(suspects(state)):
+        yield differing

@@ -33,15 +33,17 @@ from nornir_etcd.plan.data.disks import (
     Recovery,
     SourceDisk,
     newest_disk,
+    source_disks,
     startable_members,
 )
 from nornir_etcd.plan.data.progress import RECOVERY_TOKEN_PREFIX, replaced_tokens, replacement_work, restored_tokens
-from nornir_etcd.plan.data.recovery_refusals import RESTORE_REMEDY, member_refusals, recovery_refusals
+from nornir_etcd.plan.data.recovery_refusals import member_refusals, recovery_refusals
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.deployment.images import pull_steps
 from nornir_etcd.plan.desired import DesiredState
-from nornir_etcd.plan.members.data_directory import lacks_log
+from nornir_etcd.plan.member_data import judge_data, lacks_log
 from nornir_etcd.plan.members.planner import hosts_to_join, plan_members
+from nornir_etcd.plan.members.remedies import RESTORE_REMEDY
 from nornir_etcd.plan.step import Consent, Plan, Step, Waves, loss_consents, ordered_waves, steps
 from nornir_etcd.unknown import Unknown
 
@@ -235,8 +237,11 @@ def _missing_writes(desired: DesiredState, state: ClusterState, source: SourceDi
     """Return which writes the newest disk may lack; empty if none. Nothing is left from which to count them."""
     if source.disk.log.damage:
         return f"any writes after index {source.disk.log.index} of the damaged log"
-    lost = desired.get(Recovery).lost
-    gone = [member.name for member in state.members if member.name in lost or not member.has_data]
+    recovery = desired.get(Recovery)
+    logs = {other.member.name: other.disk.log for other in source_disks(state, recovery)}
+    covered = {name for name, log in logs.items() if not log.damage and log.rank <= source.disk.log.rank}
+    covered -= {name for name, verdict in judge_data(state).items() if verdict.state == "absent"}
+    gone = [member.name for member in state.members if member.name not in covered]
     return f"any writes that only {' and '.join(gone)} had" if gone else ""
 
 

@@ -20,11 +20,11 @@ from nornir_etcd.plan.data.disks import (
 )
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.gate.question import SEE_VERIFY
+from nornir_etcd.plan.member_data import difference, judge_data
+from nornir_etcd.plan.members.remedies import RESTORE_REMEDY, quorum_remedy, start_remedy
 from nornir_etcd.plan.mounts import unmounted_data
 from nornir_etcd.plan.quorum import login_refusal, runtime_refusal
 from nornir_etcd.unknown import Unknown
-
-RESTORE_REMEDY = "restore a backup with `nornir-etcd restore`"
 
 
 def recovery_refusals(desired: DesiredState, state: ClusterState) -> Iterator[Refusal]:
@@ -40,16 +40,20 @@ def recovery_refusals(desired: DesiredState, state: ClusterState) -> Iterator[Re
     if len(startable := startable_members(state, desired.get(Recovery))) >= quorum:
         names = ", ".join(member.name for member in startable)
         fault = f"a quorum still has its data ({names})"
-        start = "restore" if progress.interrupted_hosts(state) else "deploy"
-        yield Refusal(
-            "recover.needless", name, fault, remedy=f"start it with `nornir-etcd {start}`, and nothing is lost"
-        )
+        start = start_remedy(state, *(member.name for member in startable if member.is_surely_down))
+        if progress.interrupted_hosts(state):
+            start = "run `nornir-etcd restore`"
+        yield Refusal("recover.needless", name, fault, remedy=f"start it, and nothing is lost: {start}")
     elif not with_data and all(member.name in lost or not isinstance(member.data, Unknown) for member in state.members):
         yield Refusal("recover.no_data", name, "no host has data of this cluster", remedy=RESTORE_REMEDY)
+    else:
+        yield from _source_refusals(state, desired.get(Recovery), source)
     for member in state.members:
         yield from member_refusals(member, lost)
+    verdicts = judge_data(state)
     for member in with_data:
-        if isinstance(disk := state.observation.disks.get(member.name), Unknown):
+        disk = state.observation.disks.get(member.name)
+        if isinstance(disk, Unknown) and verdicts[member.name].state not in {"damaged", "divergent"}:
             yield Refusal(
                 "data.unreadable",
                 member.name,
@@ -64,6 +68,18 @@ def recovery_refusals(desired: DesiredState, state: ClusterState) -> Iterator[Re
             f"the disks belong to different clusters ({', '.join(sorted(clusters))})",
             remedy="move the wrong data away",
         )
+
+
+def _source_refusals(state: ClusterState, recovery: Recovery, source: SourceDisk | None) -> Iterator[Refusal]:
+    """Yield why the data that is left cannot be used, or not without the operator's choice."""
+    verdicts = {name: verdict for name, verdict in judge_data(state).items() if name not in recovery.lost}
+    if recovery.keep and source is None and recovery.keep in verdicts and not verdicts[recovery.keep].can_start:
+        problem = f"its data cannot be kept: {verdicts[recovery.keep].problem}"
+        yield Refusal("recover.no_data", recovery.keep, problem, remedy=quorum_remedy(state))
+    elif not recovery.keep and any(verdict.is_disputed for verdict in verdicts.values()):
+        yield Refusal("data.divergent", state.name, difference(judge_data(state)), remedy=quorum_remedy(state))
+    elif source is None and not any(verdict.state in {"whole", "unknown"} for verdict in verdicts.values()):
+        yield Refusal("recover.no_data", state.name, "no disk is left that can be used", remedy=quorum_remedy(state))
 
 
 def _voter_refusals(state: ClusterState, lost: frozenset[str], source: SourceDisk | None) -> Iterator[Refusal]:

@@ -7,6 +7,7 @@ from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
+from nornir_etcd.plan.members.remedies import start_remedy
 from nornir_etcd.plan.start.service import mask_fault
 from nornir_etcd.plan.step import Plan
 
@@ -19,7 +20,7 @@ def missing_definition_remedy(member: MemberState, state: ClusterState) -> str:
     If another tool wrote the file, the original is preferred: it may have settings that the other members lack.
     """
     if not member.paths.foreign or not member.has_data or member.is_moving:
-        return DEPLOY
+        return start_remedy(state, member.name) if member.has_data else DEPLOY
     back = f"put the file back at {member.paths.definition}"
     if command := member.deploy_mode.enable_command:
         back += f", and run `{command}` there"

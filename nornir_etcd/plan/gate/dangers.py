@@ -20,7 +20,7 @@ from typing import NamedTuple, get_args
 
 from nornir_etcd.model.facts import Fact
 from nornir_etcd.plan.actions import Disturbance
-from nornir_etcd.plan.gate import apiservers, links, machine, start, voters
+from nornir_etcd.plan.gate import apiservers, data, links, machine, start, voters
 from nornir_etcd.plan.gate.question import Objection, Question
 
 
@@ -74,7 +74,8 @@ NO_QUORUM = Danger("quorum.none", voters.without_quorum, ALL)
 CLUSTER_DANGERS = (
     Danger("cluster.differing_lists", voters.differing_lists, ALL),
     # A corrupt leader must hand over before its repair.
-    Danger("data.corrupt", voters.corruption, ALL - {"hand-over"}),
+    Danger("data.corrupt", data.corruption, ALL - {"hand-over"}),
+    Danger("data.divergent", data.different_data, ALL - {"hand-over"}),
     Danger("runtime.silent", voters.silent_runtime, frozenset({"restart", "offline"})),
     Danger("member.joining", voters.unfinished_join, INTERRUPTS),
     Danger("quorum.lost", voters.lost_quorum, ABSENCE),

@@ -20,6 +20,7 @@ from nornir_etcd.model.state import ClusterState, is_healthy
 from nornir_etcd.plan import live
 from nornir_etcd.plan.gate.question import SEE_VERIFY, Objection, Question, main_objection
 from nornir_etcd.plan.gate.voters import remaining_voter_ids
+from nornir_etcd.plan.member_data import suspects
 from nornir_etcd.plan.ports import is_blocked, reaches
 from nornir_etcd.unknown import Unknown
 
@@ -130,10 +131,14 @@ def _unfit_to_lead(candidate: _Voter, question: Question) -> Objection | None:
 
 
 def successors(question: Question) -> dict[int, Objection | None]:
-    """Return the candidates for the leadership by ID: the other healthy voters, each with an objection or None."""
-    return {
-        voter.id: _unfit_to_lead(voter, question) for voter in _healthy_voters(question, remaining_voter_ids(question))
-    }
+    """Return the candidates for the leadership by ID, each with an objection or None.
+
+    They are the other healthy voters, except those whose data is wrong or may be.
+    """
+    unfit = suspects(question.state)
+    voters = _healthy_voters(question, remaining_voter_ids(question))
+    fit = (voter for voter in voters if voter.member is None or voter.member.name not in unfit)
+    return {voter.id: _unfit_to_lead(voter, question) for voter in fit}
 
 
 def cut_off_by_leader(question: Question) -> Objection | None:

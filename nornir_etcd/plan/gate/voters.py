@@ -1,4 +1,4 @@
-"""Checks for the dangers to a cluster's quorum and data.
+"""Checks for the dangers to a cluster's quorum.
 
 etcd serves only while a majority of its voters does (https://etcd.io/docs/v3.5/faq/). An observation can be incomplete,
 so doubt always counts against the disturbance. A voter counts as remaining only if it is known to be healthy and is not
@@ -25,7 +25,6 @@ from nornir_etcd.model.state import (
     no_quorum_refusal,
     quorum_answers,
 )
-from nornir_etcd.plan.corruption import corrupt_alarms, corruption_evidence
 from nornir_etcd.plan.gate.question import SEE_VERIFY, Certainty, Objection, Question
 from nornir_etcd.plan.quorum import Margin, runtime_fault
 from nornir_etcd.plan.unlisted import is_joining, unlisted_fault
@@ -76,26 +75,6 @@ def differing_lists(question: Question) -> Objection | None:
     """Return an objection if healthy members have different member lists, so that the voters cannot be counted."""
     fault = list_disagreement(question.state)
     return Objection(fault.reason, fault.remedy, "unclear") if fault else None
-
-
-def corruption(question: Question) -> Objection | None:
-    """Return an objection if a CORRUPT alarm is raised, or the alarms are unknown.
-
-    The corrupt member itself may be wiped or removed, because that is how it is repaired.
-    """
-    state = question.state
-    endpoints = state.observation.endpoints.values()
-    if all(isinstance(endpoint.alarms, Unknown) for endpoint in endpoints):
-        return Objection("no member returns its alarms", certainty="unclear")
-    raised = corrupt_alarms(endpoints)
-    if not raised:
-        return None
-    if question.disturbance in {"wipe", "remove"}:
-        is_named = question.entry is not None and question.entry.id in raised
-        if is_named or question.host in corruption_evidence(state):
-            return None
-    remedy = "run `nornir-etcd members apply` first, which repairs the corrupt member"
-    return Objection("etcd has raised a CORRUPT alarm", remedy)
 
 
 def unfinished_join(question: Question) -> Objection | None:

@@ -17,11 +17,12 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.own_urls import peer_urls
 from nornir_etcd.model.state import ClusterState, list_disagreement
 from nornir_etcd.plan.data.disks import Recovery, newest_disk
-from nornir_etcd.plan.data.recovery_refusals import RESTORE_REMEDY, recovery_refusals
+from nornir_etcd.plan.data.recovery_refusals import recovery_refusals
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.deployment.origin import origin_refusals
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.instructions.members import edit_instruction
+from nornir_etcd.plan.members.remedies import RESTORE_REMEDY
 from nornir_etcd.settings import Settings
 
 SNAPSHOT_PATH = f"/root/{DATABASE}"

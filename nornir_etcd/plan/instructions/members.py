@@ -23,14 +23,15 @@ from nornir_etcd.model.sibling import joining_urls
 from nornir_etcd.model.split import rejoin_instructions
 from nornir_etcd.model.state import ClusterState, answers_as_listed, is_healthy, list_disagreement, outsiders
 from nornir_etcd.model.uneditable import flag_changes
-from nornir_etcd.plan import corruption, live
+from nornir_etcd.plan import live
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.instructions.etcdctl import Etcdctl, etcdctl_on_host
+from nornir_etcd.plan.member_data import data_to_replace
 from nornir_etcd.plan.members.data_directory import MOVE_AWAY
 from nornir_etcd.plan.members.differences import MembershipChange, member_differences
-from nornir_etcd.plan.members.lost_quorum import quorum_remedy
 from nornir_etcd.plan.members.order import in_safe_order, stages
 from nornir_etcd.plan.members.planner import Removal, in_scope
+from nornir_etcd.plan.members.remedies import quorum_remedy
 
 NEW_CLUSTER_FLAGS = ("force-new-cluster", "discovery", "discovery-srv")
 """With one of these flags, etcd does not join the members in --initial-cluster."""
@@ -45,7 +46,7 @@ def membership_instructions(desired: DesiredState, state: ClusterState) -> str:
         return f"no quorum answers: {quorum_remedy(state)}"
     entries = live.entries_of(state)
     hosts = [_without_data(host) if host.name in outsider_names else host for host in state.hosts]
-    corrupt = corruption.corruption_evidence(state)
+    corrupt = data_to_replace(state)
     differences = member_differences(
         hosts, entries, state.cluster_id, corrupt, desired.get(Removal, default=Removal()).remove_joining
     )

@@ -17,7 +17,8 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.deployment.origin import data_elsewhere, log_elsewhere, unclaimed_data_refusal
 from nornir_etcd.plan.deployment.stopped import unwritable_definitions
-from nornir_etcd.plan.members.lost_quorum import quorum_remedy
+from nornir_etcd.plan.member_data import judge_data, lacks_log
+from nornir_etcd.plan.members.remedies import quorum_remedy, repair_remedy
 from nornir_etcd.plan.mounts import may_be_unmounted, unmounted_data, with_mount_advice
 from nornir_etcd.plan.unlisted import never_started, unlisted_fault
 from nornir_etcd.unknown import Unknown
@@ -98,15 +99,6 @@ def describe_contents(data: DataDirectory) -> str:
     return ", ".join(data.content[:5])
 
 
-def lacks_log(data: DataDirectory) -> bool:
-    """Whether a data directory has a database but no WAL, so that etcd cannot start from it.
-
-    etcd creates the database before the WAL (bootstrap.go of 3.5). So either etcd has just created the database, for
-    example after somebody deleted a running member's data, or somebody has removed the WAL.
-    """
-    return data.state == "other" and "member/snap" in data.content and {"member", "member/snap"} >= set(data.content)
-
-
 def _list_refusals(state: ClusterState, new: frozenset[str]) -> Iterator[Refusal]:
     if state.member_list is None:
         return
@@ -143,14 +135,10 @@ def data_refusals(member: MemberState, state: ClusterState) -> Iterator[Refusal]
             f"{directory} could not be read: {data.reason}",
             remedy="make it readable for root",
         )
+    elif unusable := unusable_data_refusal(member, state):
+        yield unusable
     elif lacks_log(data) and member.has_definition:
-        why = "its first start was interrupted, or its WAL is lost"
-        remedy = "see etcd's log, then run the same command again"
-        # The kubelet restarts such a member endlessly.
-        if member.entry is not None and not never_started(member.entry):
-            why = "its data is missing" if may_be_unmounted(member) else "it has lost its data"
-            remedy = with_mount_advice(member, rejoin_remedy(member.name))
-        yield Refusal("data.lost", member.name, f"{directory} has member/snap but no member/wal: {why}", remedy=remedy)
+        yield _lost_log_refusal(member, state)
     elif data.state == "other":
         remedy = "find out what needs it, and empty the directory or set etcd_data_dir to another one"
         yield Refusal(
@@ -167,10 +155,27 @@ def data_refusals(member: MemberState, state: ClusterState) -> Iterator[Refusal]
         yield from _lost_data(member, state)
 
 
-def rejoin_remedy(*names: str) -> str:
-    """Return the advice on how to rejoin hosts whose data is lost or obsolete."""
-    command = f"nornir-etcd members apply --hosts {','.join(names)} --yes"
-    return f"run `{command}`: it renames any data there and adds a new member"
+def _lost_log_refusal(member: MemberState, state: ClusterState) -> Refusal:
+    why = "its first start was interrupted, or its WAL is lost"
+    remedy = "see etcd's log, then run the same command again"
+    # The kubelet restarts such a member endlessly.
+    if member.entry is not None and not never_started(member.entry):
+        why = "its data is missing" if may_be_unmounted(member) else "it has lost its data"
+        remedy = with_mount_advice(member, repair_remedy(state, member.name))
+    elif state.member_list is None:
+        remedy = quorum_remedy(state)
+    problem = f"{member.settings.etcd_data_dir} has member/snap but no usable member/wal: {why}"
+    return Refusal("data.lost", member.name, problem, remedy=remedy)
+
+
+def unusable_data_refusal(member: MemberState, state: ClusterState) -> Refusal | None:
+    """Return a refusal if a member is down, and cannot or must not start on its data; otherwise None."""
+    verdict = judge_data(state)[member.name]
+    is_outvoted = verdict.state == "divergent" and member.is_surely_down
+    if verdict.state != "damaged" and not verdict.is_locked_out and not is_outvoted:
+        return None
+    code = "data.damaged" if verdict.state == "damaged" else "data.divergent"
+    return Refusal(code, member.name, verdict.problem, remedy=repair_remedy(state, member.name))
 
 
 def obsolete_data(member: MemberState, cluster_id: int) -> str:
@@ -192,7 +197,7 @@ def _foreign_data(member: MemberState, data: DataDirectory, state: ClusterState)
     if not is_member and (obsolete := obsolete_data(member, state.cluster_id)):
         remedy = "run `nornir-etcd deploy` to start the cluster that replaced it"
         if state.member_list:
-            remedy = rejoin_remedy(member.name)
+            remedy = repair_remedy(state, member.name)
         if not member.replaced_cluster:
             remedy = f"remove this host from the inventory, or {remedy}"
         yield Refusal("data.obsolete", member.name, obsolete, remedy=remedy)
@@ -276,7 +281,8 @@ def _lost_data(member: MemberState, state: ClusterState) -> Iterator[Refusal]:
     # An entry without client URLs does not prove that the member has never voted, but the guard directory does.
     if entry is not None and not (member.is_prepared and never_started(entry)):
         fault = f"{absent}, but {entry.name} ({hexadecimal(entry.id)}) has been a member: {lost}"
-        yield Refusal("data.lost", member.name, fault, remedy=with_mount_advice(member, rejoin_remedy(member.name)))
+        remedy = with_mount_advice(member, repair_remedy(state, member.name))
+        yield Refusal("data.lost", member.name, fault, remedy=remedy)
     elif member.is_prepared:
         return
     elif member.has_definition:

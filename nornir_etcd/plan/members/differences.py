@@ -39,11 +39,13 @@ from nornir_etcd.model.paths import CA, CERTIFICATE, KEY
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.apiserver.reliance import etcd_files_in_use
 from nornir_etcd.plan.live import LiveMember
-from nornir_etcd.plan.members.data_directory import MOVE_AWAY, describe_contents, lacks_log, obsolete_data
+from nornir_etcd.plan.member_data import lacks_log
+from nornir_etcd.plan.members.data_directory import MOVE_AWAY, describe_contents, obsolete_data
 from nornir_etcd.plan.mounts import unmounted_data
 from nornir_etcd.plan.unlisted import REMOVE_MEMBER_REMEDY, UNLISTED, is_joining, never_started, unlisted_remedy
 from nornir_etcd.unknown import Unknown
 
+PAIR = 2
 COUNTS_AS_DOWN = "it counts as down for the quorum"
 
 Kind = Literal["remove", "add", "resume", "update", "settle", "clear"]
@@ -80,7 +82,7 @@ class MembershipChange(NamedTuple):
         clears: for a member that leaves, whether its host is cleared afterwards; for a repair, whether there is old
             data to rename first.
         runs: whether an existing learner runs, or a member already listens at its new peer URL.
-        damage: for a repair, the evidence that the member's data is corrupt; empty if the data is lost.
+        damage: for a repair, why the member cannot stay on its data; empty if the data is lost.
     """
 
     kind: Kind
@@ -124,7 +126,7 @@ def member_differences(
         hosts: the hosts in the inventory, including those that must no longer be members.
         entries: the complete live member list.
         cluster_id: ID of the live cluster.
-        corrupt: evidence of corrupt data, by host name.
+        corrupt: the result of `member_data.data_to_replace`.
         given_up: hexadecimal IDs of unlisted members whose join has failed.
     """
     differences = Differences()
@@ -150,7 +152,9 @@ def member_differences(
                 host, entry
             )  # Someone else has removed the member and added it again.
         elif host.name in corrupt:
-            differences.changes += _repair_changes(host, entry, corrupt[host.name])
+            changes = _repair_changes(host, entry, corrupt[host.name])
+            is_pair = entry.healthy and [other.is_learner for other in entries].count(False) == PAIR
+            differences.changes += _removing_first(*changes) if is_pair and not entry.is_learner else changes
         elif host.name in with_data:
             _evaluate_with_data(host, entry, differences)
         else:
@@ -370,6 +374,12 @@ def _repair_changes(
     removal = removal._replace(damage=damage, clears=not is_cleared)
     addition = _add_change(host, "repair")
     return removal, addition._replace(damage=damage, takes=addition.takes | {hexadecimal(entry.id)})
+
+
+def _removing_first(removal: MembershipChange, addition: MembershipChange) -> tuple[MembershipChange, ...]:
+    """Return the repair of one of two voters. It has to run until it is removed, because the quorum needs both."""
+    aside = removal._replace(kind="clear", votes=False, takes=removal.frees, frees=frozenset())
+    return removal._replace(clears=False), aside, addition
 
 
 def _remove_change(entry: LiveMember, purpose: Purpose, name: str) -> MembershipChange:

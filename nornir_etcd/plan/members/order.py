@@ -231,14 +231,16 @@ def _reason_details(change: MembershipChange, action: Action) -> str:
         return f": {FOLLOW_UP_REASONS[action]}"
     if change.purpose == "repair" and action != Action.SET_DATA_ASIDE:
         lost = "its data is gone, so it cannot come back under its old ID"
+        if change.damage and not change.clears:
+            lost = change.damage
         return f": {lost if action == Action.REMOVE_MEMBER else 'it joins again under a new ID'}"
     if change.kind == "remove" and action == Action.CLEAR_MEMBER:
         return ": its host is cleared"
     reason = PURPOSES[change.purpose]
-    if change.kind == "clear":
+    if change.damage:
+        reason = change.damage
+    elif change.kind == "clear":
         reason = "it is no longer a member, and its host still has its files"
-    elif change.damage:
-        reason = f"its data is corrupt ({change.damage})"
     elif change.kind == "remove" and not change.clears:
         reason += "; its host is left as it is"
     return f" ({f'member {hexadecimal(change.id)}, ' if change.id else ''}{change.peer_url}): {reason}"

@@ -5,6 +5,7 @@ observes and plans again. So quorum is checked again before each change, and an 
 """
 
 from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from nornir_etcd.exceptions import argument
@@ -13,22 +14,22 @@ from nornir_etcd.model.own_urls import lost_addresses
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, is_blind, no_quorum_refusal
 from nornir_etcd.pki.store_content import StoreContent
-from nornir_etcd.plan import corruption, hashes, live
+from nornir_etcd.plan import hashes, live
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.deployment import images, moves, origin, releases, rolling_restart
 from nornir_etcd.plan.desired import DesiredState
+from nornir_etcd.plan.member_data import data_doubts, data_to_replace, difference, suspects
 from nornir_etcd.plan.members import data_directory
 from nornir_etcd.plan.members.apiservers import with_endpoint_updates
-from nornir_etcd.plan.members.differences import Differences, MembershipChange, member_differences
+from nornir_etcd.plan.members.differences import PAIR, Differences, MembershipChange, member_differences
 from nornir_etcd.plan.members.order import Stage, in_safe_order, stages, steps_of
+from nornir_etcd.plan.members.remedies import quorum_remedy, repair_remedy
 from nornir_etcd.plan.mounts import may_be_unmounted
 from nornir_etcd.plan.quorum import login_refusal
 from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves
 from nornir_etcd.unknown import Unknown
 
-REMEDY = "start its members first, see `nornir-etcd verify`"
-PAIR = 2
 LEARNER_FAILED = "the learner did not come up as a voter"
 
 
@@ -66,7 +67,7 @@ def plan_members(desired: DesiredState, state: ClusterState, store: StoreContent
     awaited = {step.host for step in awaiting}
     margin = live.margin(entries, [member_id for member_id, host in state.by_id.items() if host.name in awaited])
     sequence = stages(order, margin)
-    refusals = [*selected.refusals, *(stage.refusal for stage in sequence if stage.refusal)]
+    refusals = [*selected.refusals, *_data_refusals(state, order, desired.scope), *_stage_refusals(state, sequence)]
     if stuck:
         names = ", ".join(change.name for change in stuck)
         refusals.append(
@@ -89,8 +90,10 @@ def plan_members(desired: DesiredState, state: ClusterState, store: StoreContent
     narrow = ", ".join(f"{stage.action} on {stage.change.name}" for stage in _narrow_stages(state, sequence))
     if narrow:
         notes.append(f"{state.name}: needs confirmation: one more failure would stop the cluster during {narrow}")
-    first = [wave for wave in (_disarm_steps(state), awaiting) if wave]
     leader = _answering_leader(state, entries)
+    handing_over = _hand_over_steps(state, order, leader)
+    first = [wave for wave in (_disarm_steps(state), awaiting, handing_over) if wave]
+    leader = 0 if handing_over else leader
     staged = [tuple((step,) for step in steps_of(stage, leader)) for stage in sequence]
     marks, blocks = with_endpoint_updates(desired, state, sequence, staged)
     preparing += marks
@@ -102,6 +105,52 @@ def plan_members(desired: DesiredState, state: ClusterState, store: StoreContent
         horizon=len(first) + len(preparing) or (len(blocks[0]) if blocks else None),
         consents=tuple(_consents(state, order, narrow)),
     )
+
+
+def _joins(changes: Sequence[MembershipChange]) -> bool:
+    return any(change.kind in {"add", "resume"} for change in changes)
+
+
+def _data_refusals(state: ClusterState, changes: Sequence[MembershipChange], scope: Collection[str]) -> list[Refusal]:
+    """Refuse to copy data that may be wrong, and explain why a selected member with other data is not replaced."""
+    verdicts = suspects(state)
+    kept = state.cluster.kept
+    if kept in verdicts:
+        problem = f"its data cannot be kept: {verdicts[kept].evidence}"
+        return [Refusal("data.divergent", kept, problem, remedy=repair_remedy(state))]
+    if kept and verdicts and kept not in state.healthy:
+        rebuild = (
+            f"stop etcd on the others, and run `nornir-etcd recover --keep {kept}`, which loses their later writes"
+        )
+        return [Refusal("data.divergent", kept, "its data cannot be copied, because it does not serve", remedy=rebuild)]
+    if any(verdict.is_disputed for verdict in verdicts.values()) and (_joins(changes) or not changes):
+        return [Refusal("data.divergent", state.name, difference(verdicts), remedy=repair_remedy(state))]
+    unproven = [] if changes else state.on(verdicts.keys() & set(scope))
+    problem = "not replaced, because no majority answers to prove again that"
+    return [
+        Refusal(
+            "data.divergent", member.name, f"{problem} {verdicts[member.name].evidence}", remedy=repair_remedy(state)
+        )
+        for member in unproven
+    ]
+
+
+def _stage_refusals(state: ClusterState, sequence: Sequence[Stage]) -> Iterator[Refusal]:
+    """Yield the refusals of stages that would lose the quorum. A repair may only have to include more members."""
+    for stage in sequence:
+        if refusal := stage.refusal:
+            is_repair = stage.change.purpose == "repair" and refusal.code == "quorum.lost"
+            yield replace(refusal, remedy=repair_remedy(state, stage.change.name)) if is_repair else refusal
+            return
+
+
+def _hand_over_steps(state: ClusterState, changes: Sequence[MembershipChange], leader: int) -> tuple[Step, ...]:
+    """Return the step that takes the leadership from a divergent member, if a member is to get the leader's data."""
+    host = next((host for host in state.hosts if host.entry and host.entry.id == leader), None)
+    if host is None or host.name not in suspects(state) or not _joins(changes):
+        return ()
+    reason = "a new member gets the leader's data: a member with the right data takes over"
+    return (Step(host.name, Action.MOVE_LEADER, reason, member_id=leader),)
 
 
 def _narrow_stages(state: ClusterState, sequence: Sequence[Stage]) -> Iterator[Stage]:
@@ -141,7 +190,7 @@ def _plan_at_new_addresses(desired: DesiredState, state: ClusterState, store: St
     moving = [member for member in state.members if member.has_data and lost_addresses(member)]
     staying = [member for member in state.members if member not in moving]
     if not moving or any(member.host.error is not None or is_blind(member.endpoint) for member in staying):
-        return Plan(refusals=(no_quorum_refusal(state, REMEDY),))
+        return Plan(refusals=(no_quorum_refusal(state, quorum_remedy(state)),))
     if not staying and len(moving) > 1:
         (previous, *_) = lost_addresses(moving[0])
         first = moving[0].name
@@ -195,10 +244,8 @@ def _find_differences(
     state: ClusterState, entries: Sequence[live.LiveMember], given_up: Collection[str] = ()
 ) -> Differences:
     """Return the differences between the inventory's members and the live ones, which are in `entries`."""
-    differences = member_differences(
-        state.hosts, entries, state.cluster_id, corruption.corruption_evidence(state), given_up
-    )
-    differences.notes += corruption.corruption_doubts(state)
+    differences = member_differences(state.hosts, entries, state.cluster_id, data_to_replace(state), given_up)
+    differences.notes += data_doubts(state)
     return differences
 
 
@@ -274,14 +321,14 @@ def _consents(state: ClusterState, changes: Sequence[MembershipChange], narrow: 
         yield Consent("no-margin", state.name, f"one more failure would stop the cluster during {narrow}")
     for change in changes:
         if change.kind == "remove" and change.purpose == "repair" and change.votes:
-            why = f"is corrupt ({change.damage})" if change.damage else "is lost"
+            why = f"is replaced ({change.damage})" if change.damage else "is lost"
             if not change.damage and may_be_unmounted(state.member(change.name)):
                 why = "is lost, unless it is on a disk that is not mounted (check that first)"
             text = (
                 f"the data of member {hexadecimal(change.id)} {why}: the member is removed and joins again as a learner"
             )
             yield Consent("repair", change.name, text)
-        elif change.kind == "clear" and change.purpose == "repair":
+        elif change.kind == "clear" and change.purpose == "repair" and not change.damage:
             lost = data_directory.obsolete_data(state.member(change.name), state.cluster_id)
             yield Consent("repair", change.name, f"{lost}: the data is renamed, and the host joins as a learner")
 
@@ -289,7 +336,7 @@ def _consents(state: ClusterState, changes: Sequence[MembershipChange], narrow: 
 def member_lines(state: ClusterState) -> Iterator[str]:
     """Yield lines with the live members, the expected members, the margin and the differences."""
     if state.member_list is None:
-        yield str(no_quorum_refusal(state, REMEDY))
+        yield str(no_quorum_refusal(state, quorum_remedy(state)))
         return
     entries = live.entries_of(state)
     for entry in entries:

@@ -5,6 +5,7 @@ from dataclasses import replace
 from nornir_etcd.checks.certificates import authorities
 from nornir_etcd.checks.data import backups
 from nornir_etcd.engine.command import Command
+from nornir_etcd.engine.comparison import compare_before_backup
 from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import ClusterProgress
 from nornir_etcd.model.facts import Fact
@@ -18,6 +19,7 @@ def backup_command(options: BackupOptions) -> Command:
     """Return the `Command` that describes `backup create` with these arguments."""
     return Command(
         inputs=(options,),
+        reads=(compare_before_backup,),
         plans=Planner(
             plan_backup,
             needs=Fact.SPACE | Fact.PEERS,  # They show the incidents during the backup.

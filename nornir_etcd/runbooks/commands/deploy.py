@@ -2,6 +2,7 @@
 
 from nornir_etcd.checks import SUBJECTS
 from nornir_etcd.engine.command import Command, Locks
+from nornir_etcd.engine.comparison import compare_before_join
 from nornir_etcd.engine.preflight import Preflight, check_ready_to_start
 from nornir_etcd.model.unfinished import SHORT_STOPS
 from nornir_etcd.plan import guards
@@ -25,7 +26,7 @@ def deploy_command(*, update_kubeadm_config: bool, update_apiserver: bool | None
     endpoints = EndpointOptions(update_apiserver, follows_members=True)
     return Command(
         inputs=(KubeadmConfig(gets_metrics=update_kubeadm_config), endpoints, Removal()),
-        reads=(read_backups_if_unmanaged, read_kubeadm_if_needed, read_shared_cas),
+        reads=(compare_before_join, read_backups_if_unmanaged, read_kubeadm_if_needed, read_shared_cas),
         plans=Planner(
             continues={*SHORT_STOPS, "membership", "move"},
             independent_of={"rotation", "apiservers"},

@@ -1,8 +1,15 @@
 """Describes `members apply` to the engine."""
 
+from dataclasses import replace
+from typing import NamedTuple
+
+from nornir.core import Nornir
+from nornir.core.inventory import Host
+
 from nornir_etcd.checks import SUBJECTS
 from nornir_etcd.engine.command import Command, Locks
-from nornir_etcd.engine.comparison import compare_before_change
+from nornir_etcd.engine.comparison import compare_before_change, may_join
+from nornir_etcd.engine.inventory import clusters_in, one_host, whole_inventory
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.unfinished import ROLLOUTS, SHORT_STOPS
@@ -19,12 +26,22 @@ from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged,
 from nornir_etcd.runbooks.commands.retirement import retirement_command
 
 
-def members_apply_command(removal: Removal, endpoints: EndpointOptions) -> Command:
+class KeptData(NamedTuple):
+    """The host whose data the operator has chosen; empty if none."""
+
+    host: str = ""
+
+
+def members_apply_command(
+    removal: Removal, endpoints: EndpointOptions, nr: Nornir, keep: str | Host | None, hosts: object
+) -> Command:
     """Return the `Command` that describes `members apply` with these arguments."""
+    kept = one_host(nr, keep, "keep")
     return Command(
-        inputs=(removal, endpoints._replace(follows_members=True), KubeadmConfig()),
+        implies={"hosts": _hosts_beside(nr, kept)} if kept and hosts is None else {},
+        inputs=(KeptData(kept), removal, endpoints._replace(follows_members=True), KubeadmConfig()),
         hosts="with former",
-        reads=(compare_before_repair, read_backups_if_unmanaged, read_kubeadm_if_needed),
+        reads=(with_kept_data, compare_before_repair, read_backups_if_unmanaged, read_kubeadm_if_needed),
         plans=Planner(
             needs=Fact.HOST | Fact.DEEP,
             continues={*SHORT_STOPS, "membership"},
@@ -43,10 +60,26 @@ def members_apply_command(removal: Removal, endpoints: EndpointOptions) -> Comma
     )
 
 
+def _hosts_beside(nr: Nornir, kept: str) -> tuple[str, ...]:
+    """Return the hosts of the kept host's cluster, so that a choice for one cluster repairs no other."""
+    clusters, _ = clusters_in(whole_inventory(nr))
+    names = (tuple(host.name for host in cluster.hosts) for cluster in clusters)
+    return next(hosts for hosts in names if kept in hosts)
+
+
+def with_kept_data(situation: Situation) -> Situation:
+    """Return the situation with the operator's choice in its cluster, where the planner and the gate both see it."""
+    kept = situation.desired.get(KeptData).host
+    if situation.cluster.kept or kept not in {member.name for member in situation.cluster.members}:
+        return situation
+    return situation.expecting(replace(situation.given, kept=kept))
+
+
 def compare_before_repair(situation: Situation) -> Situation:
-    """Compare the members' present data if the operator names hosts or allows a repair, but nothing else is wrong."""
+    """Compare the members' present data before a host joins, or if the operator names hosts or allows a repair."""
     state = situation.state
     options = situation.run.options
     is_complete = len(state.healthy) == len(state.members) == len(state.voters) == len(state.listed)
     is_meant = not {member.name for member in state.members} <= situation.run.scope or options.confirmations.repair
-    return compare_before_change(situation, is_needed=is_complete and is_meant and not situation.cluster.leaving)
+    is_asked = is_complete and (is_meant or bool(situation.cluster.kept)) and not situation.cluster.leaving
+    return compare_before_change(situation, is_needed=is_asked or may_join(situation))

@@ -17,6 +17,7 @@ from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.model.unfinished import ROLLOUTS, SHORT_STOPS
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.plan import guards
+from nornir_etcd.plan.member_data import suspects
 from nornir_etcd.plan.members.leaders import Leaders, balance_leaders, plan_leader
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.util.threads import ThreadPool
@@ -80,6 +81,6 @@ def choose_leaders(
 
 
 def _candidates(state: ClusterState, scope: frozenset[str]) -> list[str]:
-    """Return the hosts that may become the leader. The list is empty unless all members are selected and healthy."""
+    """Return the hosts that may become the leader. The list is empty unless all are selected, healthy and agree."""
     hosts = [member.name for member in state.members]
-    return hosts if set(hosts) <= scope & state.healthy else []
+    return hosts if set(hosts) <= scope & state.healthy and not suspects(state) else []

@@ -32,6 +32,7 @@ from nornir_etcd.model.backup_manifest import NEWEST
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.night import NightRecord
+from nornir_etcd.observe.snapshots import Digests
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.backup import BackupOptions
 from nornir_etcd.plan.data.maintenance import Maintenance
@@ -118,13 +119,14 @@ def _unattended(command: Command) -> Command:
 
 
 class _NightlyRun(NamedTuple):
-    """One nightly run on one cluster."""
+    """One nightly run on one cluster. `digests` has the members' snapshots, once they are read."""
 
     night: NightlyJob
     nr: Nornir
     inventory: Inventory
     cluster: Cluster
     run: RunContext
+    digests: Digests
 
     def run_part(self, command: Command, **changed: Any) -> ClusterReport:
         """Run a command on the cluster, and return its report. `changed` replaces fields of the `RunContext`."""
@@ -154,7 +156,7 @@ def run_nightly_job(
     with nornir_of(Command(hosts=_VERIFIED_HOSTS), nr, inventory, cluster, run) as limited:
         night = partial(_NightlyRun, parts, nr, inventory, cluster)
         shared = run._replace(shared=SharedReading(limited))
-        return run_as_job(limited, shared, lambda job: _run_parts(night(job), command))
+        return run_as_job(limited, shared, lambda job: _run_parts(night(job, Digests()), command))
 
 
 def _run_parts(night: _NightlyRun, command: Command) -> ClusterReport:
@@ -167,7 +169,7 @@ def _run_parts(night: _NightlyRun, command: Command) -> ClusterReport:
     changes, notes = _maintain_and_renew(night._replace(night=night.night._replace(parts=usable)), state, reports)
     if skipped and _has_done(changes, Action.DISARM_NOSPACE) and night.should_run("prove"):
         reports.pop()  # The backup of a full database could not be tested, so a new one takes its place.
-        again, skipped = _save_and_test(night)
+        again, skipped = _save_and_test(night._replace(digests=Digests()))
         changes += again
     reports += changes
     record = _record_of(night, skipped, compared)
@@ -201,12 +203,19 @@ def _unusable_files(night: _NightlyRun) -> dict[Part, Finding]:
 
 def _save_and_test(night: _NightlyRun) -> tuple[list[ClusterReport], Fault | None]:
     """Save a backup and test it. Return the reports, and why the test restore was skipped if it was."""
-    saved = [night.run_part(night.night.backup)] if night.should_run("backup") else []
+    saved = [_save(night)] if night.should_run("backup") else []
     if not night.should_run("prove") or any(report.stopped for report in saved):
         return saved, None
     backup_name = next((report.backup.id for report in saved if report.backup), NEWEST)
     tested, skipped = run_nightly_test_restore(night.nr, night.inventory, night.cluster, night.run, backup_name)
     return [*saved, tested], skipped
+
+
+def _save(night: _NightlyRun) -> ClusterReport:
+    """Compare the members' snapshots, and save the last one. If that is not the majority's, save another member's."""
+    command = night.night.backup._replace(inputs=(*night.night.backup.inputs, night.digests))
+    report = night.run_part(command)
+    return night.run_part(command) if night.digests.rejected and night.should_run("backup") else report
 
 
 def _record_of(night: _NightlyRun, skipped: Fault | None, compared: ClusterReport | None = None) -> NightRecord:
@@ -229,7 +238,7 @@ def _verify(
     return night.run_part(
         Command(
             command.name,
-            inputs=(record,),
+            inputs=(record, night.digests) if compares else (record,),
             hosts=_VERIFIED_HOSTS,
             reads=(compare_snapshots,) if compares else (),
             checks=command.checks,

@@ -3,9 +3,12 @@
 from dataclasses import replace
 from functools import partial
 
+from nornir.core import Nornir
+from nornir.core.inventory import Host
+
 from nornir_etcd.checks import SUBJECTS
 from nornir_etcd.engine.command import Command, Locks
-from nornir_etcd.engine.inventory import host_names
+from nornir_etcd.engine.inventory import host_names, one_host
 from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.model.facts import Fact
@@ -24,11 +27,13 @@ from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
 
 
-def recover_command(recovery: Recovery) -> Command:
+def recover_command(recovery: Recovery, nr: Nornir, keep: str | Host | None, hosts: object) -> Command:
     """Return the `Command` that describes `recover` with these arguments."""
+    recovery = recovery._replace(lost=frozenset(host_names(recovery.lost, "lost")), keep=one_host(nr, keep, "keep"))
+    selection = {"hosts": (recovery.keep,)} if recovery.keep and hosts is None else {}
     return Command(
-        implies={"accept_no_margin": True},  # The new cluster grows from a single member.
-        inputs=(recovery._replace(lost=frozenset(host_names(recovery.lost, "lost"))), EndpointOptions(), Removal()),
+        implies={"accept_no_margin": True, **selection},  # The new cluster grows from a single member.
+        inputs=(recovery, EndpointOptions(), Removal()),
         hosts="with former",
         keeps_modes=True,
         reads=(read_recovery_sources,),
@@ -54,9 +59,12 @@ def read_recovery_sources(situation: Situation) -> Situation:
     is_live = situation.state.member_list is not None
     if is_live and rebuilt_member(situation.state) is None:
         return situation
+    recovery = situation.desired.get(Recovery)
+    if recovery.keep not in {member.name for member in situation.cluster.members}:  # It is in another cluster.
+        recovery = recovery._replace(keep="")
+        situation = situation.with_inputs(recovery)
     disks = observe_raft_logs(situation.nr, situation.cluster, situation.observation)
     situation = replace(situation, observation=replace(situation.observation, disks=disks))
-    recovery = situation.desired.get(Recovery)
     source = newest_disk(situation.state, recovery)
     if source is not None:
         # Only the plan that stops the members asks for consent. After it, none of them answers.

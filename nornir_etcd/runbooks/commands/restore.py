@@ -16,6 +16,7 @@ from nornir_etcd.apply.data.restore_data import check_byte_order, discard_earlie
 from nornir_etcd.apply.data.unpacked import UnpackedData, database_entry, folder_with_room
 from nornir_etcd.backups.catalogue import named_backup, read_backup_history, read_backup_manifest, read_saved_order
 from nornir_etcd.backups.store import Store, backup_store
+from nornir_etcd.backups.taint import read_taints
 from nornir_etcd.checks import SUBJECTS
 from nornir_etcd.engine.command import Command, Locks
 from nornir_etcd.engine.context import RunContext
@@ -26,6 +27,7 @@ from nornir_etcd.engine.situation import Situation
 from nornir_etcd.exceptions import BackupDamaged, BackupError, InventoryError, NornirEtcdError, argument
 from nornir_etcd.model.backup_manifest import NEWEST, Backup, BackupManifest
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.divergence import recorded_divergence
 from nornir_etcd.model.lineage import BackupHistory, break_text, split_into_lineages
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.unfinished import ALL_WORK
@@ -113,13 +115,18 @@ def find_data_to_restore(situation: Situation) -> Situation:
     unpacked = None if any(source) else unpacked_restoration(situation.state)
     choose = partial(data_to_restore, situation.state, is_named=any(source), chosen=secrets.token_hex(4))
     try:
-        if restoration is None and unpacked is None and (choice := tuple(_choice_refusals(situation))):
+        if (
+            restoration is None
+            and unpacked is None
+            and (choice := tuple(_choice_refusals(situation)) or _taint_refusals(situation))
+        ):
             return replace(situation, blocked=choice)
         if restoration is None:
             restoration = choose(_read_snapshot(situation) if source.file else _choose_backup(situation))
             if restoration.sha256:  # Otherwise the data is only on the hosts.
                 losses = v2_losses(observe_v2_keys(situation.nr, situation.state), restoration.manifest)
                 restoration = with_keys(situation, restoration._replace(losses=losses))
+            situation = replace(situation, notes=(*situation.notes, *_taint_notes(situation, restoration.manifest)))
     except NornirEtcdError as error:
         if unpacked is None:
             return replace(situation, blocked=(Refusal.of("restore.source", error).under(situation.cluster.name),))
@@ -150,6 +157,37 @@ def _choice_refusals(situation: Situation) -> Iterator[Refusal]:
             name,
             f"{argument('backup')} {manifest.backup.id}: the last of {lineage}, {age}, {content}",
         )
+
+
+def _taint_refusals(situation: Situation) -> tuple[Refusal, ...]:
+    """If no backup was chosen and the newest may have wrong data, return refusals that show it and the alternative."""
+    source = situation.desired.get(RestoreSource)
+    name = situation.cluster.name
+    if source.file or source.backup not in {None, NEWEST} or backup_being_restored(situation.state):
+        return ()
+    store = backup_store(situation.cluster.members[0].settings)
+    backups = read_taints(store, source.from_cluster or name, recorded_divergence(situation.state))
+    newest, taint = next(backups, (None, None))
+    if newest is None or taint is None:
+        return ()
+    unmarked = next((manifest for manifest, other in backups if other is None), None)
+    problem = f"the newest backup may have wrong data, so none is chosen: {taint.reason}"
+    refusals = [Refusal("restore.choice", name, problem, remedy=f"pass one with {argument('backup')}")]
+    for manifest, role in ((newest, "the newest, marked"), (unmarked, "the last one without a mark")):
+        if manifest is not None:
+            content = f"{plural(manifest.keys, 'key')} at revision {manifest.revision}"
+            line = f"{argument('backup')} {manifest.backup.id}: {role}, {backup_age(situation.desired, manifest)}"
+            refusals.append(Refusal("restore.candidate", name, f"{line}, {content}"))
+    return tuple(refusals)
+
+
+def _taint_notes(situation: Situation, chosen: BackupManifest | None) -> Iterator[str]:
+    """Yield a note if the chosen backup was marked after it was saved. Its manifest shows an earlier mark itself."""
+    if chosen is None or chosen.taint:
+        return
+    store = backup_store(situation.cluster.members[0].settings)
+    backups = read_taints(store, chosen.cluster, recorded_divergence(situation.state), only=chosen.backup)
+    yield from (f"backup {chosen.backup.id} may have wrong data: {taint.reason}" for _, taint in backups if taint)
 
 
 def _newest_per_lineage(store: Store, saved: Mapping[str, Backup], history: BackupHistory) -> list[BackupManifest]:

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from nornir_etcd.etcd.log import (
+    failed_initial_check,
     fatal_messages,
     find_damage,
-    initial_check_hashes,
     quoted_message,
     rejected_peer_addresses,
 )
@@ -43,7 +43,7 @@ ELSE = (
 def test_the_crash_messages_of_an_etcd_with_damaged_data_are_recognized(line: str) -> None:
     lines = [zap("info", "starting an etcd server"), line, "goroutine 1 [running]:", "\tmain.main"]
     assert find_damage(lines)
-    assert "\n" not in str(find_damage(lines))
+    assert "\n" not in find_damage(lines).text
 
 
 @pytest.mark.parametrize("line", ELSE)
@@ -57,14 +57,14 @@ def test_a_member_that_had_started_has_not_refused_to(line: str) -> None:
 
 
 def test_the_evidence_quotes_etcd() -> None:
-    assert find_damage([zap("fatal", "discovery failed", "walpb: crc mismatch")]) == Mentions(
+    assert find_damage([zap("fatal", "discovery failed", "walpb: crc mismatch")]).text == Mentions(
         "WAL", "checksum", "discovery failed: walpb: crc mismatch", lines=1
     )
 
 
 def test_a_log_without_a_crash_message_gives_no_verdict() -> None:
     lines = [zap("info", "received signal; shutting down"), zap("error", "it goes on"), "text"]
-    assert (fatal_messages(lines), find_damage(lines), initial_check_hashes(lines), find_damage([])) == (
+    assert (fatal_messages(lines), find_damage(lines), failed_initial_check(lines), find_damage([])) == (
         [],
         None,
         None,
@@ -79,7 +79,17 @@ def test_what_is_quoted_is_one_line_of_bearable_length() -> None:
 
 def test_the_initial_check_gives_the_hashes_of_the_peers() -> None:
     lines = [differs(1, ["https://a"]), differs(1, ["https://b"]), differs(2, ["https://c"]), END]
-    assert initial_check_hashes(lines) == {1: {"https://a", "https://b"}, 2: {"https://c"}}
+    silent = zap("warn", "failed hash kv request", **{"remote-peer-endpoint": "https://d"})
+    check = failed_initial_check([silent, *lines])
+    assert check.differing == ({"https://a", "https://b"}, {"https://c"})
+    assert check.logged == {"https://a", "https://b", "https://c", "https://d"}
+
+
+def test_a_bad_address_is_damage_only_inside_the_database() -> None:
+    fault = ["fatal error: fault", "goroutine 1 [running]:", "runtime.throw({0x1237620?, 0x0?})", "runtime.sigpanic()"]
+    reading = "go.etcd.io/bbolt/internal/common.(*Page).FastCheck(0x7f6c02833000, 0x1e)"
+    assert find_damage([*fault, reading]).is_in_database
+    assert find_damage([*fault, "go.etcd.io/raft/v3.(*raft).Step(0xc0)", reading]) is None
 
 
 @pytest.mark.parametrize(
@@ -93,7 +103,7 @@ def test_the_initial_check_gives_the_hashes_of_the_peers() -> None:
     ],
 )
 def test_a_log_without_a_peers_hash_has_no_initial_check(lines: list[str]) -> None:
-    assert initial_check_hashes(lines) is None
+    assert failed_initial_check(lines) is None
 
 
 def test_addresses_that_a_peers_certificate_does_not_name_are_found_in_the_log() -> None:
@@ -107,5 +117,5 @@ def test_a_crash_of_3_7_is_damage_only_after_a_wal_without_a_member_id() -> None
     empty = zap("info", "restarting local member", **{"cluster-id": "0", "local-member-id": "0"})
     whole = zap("info", "restarting local member", **{"cluster-id": "c1", "local-member-id": "a1"})
     other = zap("info", "recovered/added member from store", **{"cluster-id": "0", "local-member-id": "0"})
-    assert str(find_damage([empty, crash])) == Mentions("WAL", "member ID 0", "runtime error")
+    assert find_damage([empty, crash]).text == Mentions("WAL", "member ID 0", "runtime error")
     assert [find_damage(lines) for lines in ([crash], [empty], [whole, crash], [other, crash])] == [None] * 4

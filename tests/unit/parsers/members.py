@@ -104,9 +104,10 @@ def _logs() -> list[bytes]:
 def logs() -> list[Reader]:
     def read(content: bytes) -> list[str]:
         lines = _log_lines(content)
-        for reason in (log.exit_reason(lines), log.find_damage(lines) or ""):
+        damage = log.find_damage(lines)
+        for reason in (log.exit_reason(lines), damage.text if damage else ""):
             assert "\n" not in reason
-        log.initial_check_hashes(lines)
+        log.failed_initial_check(lines)
         log.rejected_peer_addresses(lines)
         return lines
 

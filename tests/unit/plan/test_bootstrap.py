@@ -132,7 +132,7 @@ def test_no_guard_is_made_if_others_have_data_or_a_manifest(*, manifest: bool) -
     world[3].data = EMPTY
     refusals = world.plan().refusals
     assert Refused("data.lost", "master-3", "/var/lib/etcd", "other members") in refusals
-    assert not any("master-1" in line for line in as_lines(refusals))
+    assert "master-1" not in {refusal.host for refusal in refusals}
 
 
 def test_no_guard_is_made_beside_a_quorum_that_lives() -> None:

@@ -186,7 +186,7 @@ def test_a_first_start_that_was_broken_off_is_left_to_the_kubelet_and_reported()
     world[2].up = False
     world[2].data = DataDirectory("other", content=("member", "member/snap"))
     said = world.refusals()
-    assert said.startswith("master-2: /var/lib/etcd has member/snap but no member/wal")
+    assert said.startswith("master-2: /var/lib/etcd has member/snap but no usable member/wal")
     assert "move it away" not in said
 
 
@@ -204,4 +204,4 @@ def test_the_last_data_of_a_grown_cluster_are_not_called_foreign(lost: DataDirec
     world = stopped()
     world[1].data = DataDirectory("member", 0x100, 0x77, ("member",))
     world[2].data = world[3].data = lost
-    assert "master-1" not in world.refusals()
+    assert "master-1:" not in world.refusals()

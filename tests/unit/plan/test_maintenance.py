@@ -126,7 +126,7 @@ def unwell(name: str) -> World:
     elif name == "master-3 is about to restart":
         world[3].manifest_age = 1.0
         world[3].late = -5.0
-    elif name == "the members have different data":
+    elif name == "master-3 has other data than the majority":
         world[3].hash = HashKv(1, 7, 3)
     elif name == "etcd has raised a CORRUPT alarm":
         world.alarms = (Alarm(7, "NOSPACE"), Alarm(0, "CORRUPT"))
@@ -141,7 +141,11 @@ def unwell(name: str) -> World:
     "problem",
     [
         *("master-3 is not healthy", "master-3 cannot be read over SSH", "master-3 is about to restart"),
-        *("the members have different data", "etcd has raised a CORRUPT alarm", "no member returns its alarms"),
+        *(
+            "master-3 has other data than the majority",
+            "etcd has raised a CORRUPT alarm",
+            "no member returns its alarms",
+        ),
         *("other has not joined as a voter", "other is not in the inventory"),
     ],
 )

@@ -208,10 +208,7 @@ def test_without_a_usable_disk_the_remedy_is_a_restore() -> None:
     everything_lost = planned(lost(3), {})
     assert any("restore a backup" in line for line in as_lines(everything_lost.refusals))
     only = lost(1, 1)
-    assert any(
-        "start it with `nornir-etcd deploy`" in line
-        for line in as_lines(planned(only, {1: disk(only, 4, 31)}).refusals)
-    )
+    assert any("run `nornir-etcd deploy`" in line for line in as_lines(planned(only, {1: disk(only, 4, 31)}).refusals))
 
 
 @pytest.mark.parametrize("size", [1, 3])

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 from nornir_etcd.apply.deployment.write import complete_definition
 from nornir_etcd.apply.installed import certificates_for
+from nornir_etcd.apply.members.leader import leader_candidates
 from nornir_etcd.deployment.files.pod_edit import edited_manifest
 from nornir_etcd.deployment.modes.static_pod import TRUSTED_CA
 from nornir_etcd.etcd.answers import MemberInfo
@@ -155,8 +157,9 @@ class Work:
         host.remove(paths.other.definition, paths.moving, paths.other.moving)
 
     def move_leader(self):
-        others = [host.process.data.node_id for host in self.site.voting(self.raft) if host is not self.host]
-        if self.raft.leader == self.host.data.node_id:
+        task = SimpleNamespace(host=self.member)
+        others = leader_candidates(task, self.work.cluster, self.work.observation, self.step.member_id)
+        if others and self.raft.leader == self.host.data.node_id:
             self.raft.leader = others[0]
 
     def make_leader(self):
@@ -222,6 +225,9 @@ class Work:
     def add_learner(self):
         members = self.raft.members
         assert not any(info.is_learner for info in members.values()), "too many learner members in cluster"
+        running = {host.process.data.node_id for host in self.site.running(self.raft)}
+        if members.keys() - running:
+            raise StepFailed("etcdserver: unhealthy cluster", host=self.step.host)
         new = 0x1000 + len(self.site.acknowledged)
         members[new] = MemberInfo(new, "", (self.member.peer_url,), (), is_learner=True)
 
@@ -261,19 +267,22 @@ class Work:
     def token(self):
         return self.desired.get(Restoration).token
 
-    def _new_data(self, members, writes):
+    def _new_data(self, members, writes, flaw):
         ids = {member.name: member_id([member.peer_url], self.token) for member in members}
         infos = {ids[one.name]: MemberInfo(ids[one.name], one.name, (one.peer_url,), (), False) for one in members}
         raft = self.site.rafts.setdefault(self.token, Raft(cluster_id(ids.values()), infos))
-        self.host.restored = {self.token: Data(raft, ids[self.step.host], set(writes))}
+        self.host.restored = {self.token: Data(raft, ids[self.step.host], set(writes), flaw=flaw)}
         return raft
 
     def restore_data(self):
-        self._new_data(self.desired.cluster.members, self.site.backups[self.token.partition("-")[0]])
+        backup = self.token.partition("-")[0]
+        self._new_data(self.desired.cluster.members, self.site.backups[backup], self.site.backup_flaws[backup])
 
     def rebuild_data(self):
         assert not any(host.process for host in self.site.hosts.values()), "the log may still grow"
-        self._new_data([self.member], self.host.data.writes).discarded = self.host.data.raft.discarded
+        data = self.host.data
+        assert data.damage in {"", "log"}, "a damaged database is rebuilt"
+        self._new_data([self.member], data.writes, data.flaw).discarded = data.raft.discarded
 
     def stop_apiserver(self):
         self.host.move(self.paths.apiserver_manifest, self.paths.apiserver_stopped)

@@ -47,6 +47,7 @@ from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.backup_manifest import DATABASE, BackedUpMember, BackupManifest
 from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.ids import hexadecimal
+from nornir_etcd.model.paths import layout
 from nornir_etcd.util.signals import STOP_SIGNALS
 from nornir_etcd.workspace import create_workspace
 from tests.unit.builders import Node
@@ -94,6 +95,7 @@ class Harness:
     Attributes:
         workspace: the folder with config.yaml, the inventory, the shipped runbooks, certificates and backups.
         log: a `Done` for each step and shell command that has begun, in their order.
+        snapshots: the hosts whose snapshots were read, for a backup or a comparison, in that order.
         site: the hosts.
         stamp: the time in new certificates and backups. Their names have whole seconds, so it runs faster than the
             real clock, and starts behind it.
@@ -109,6 +111,7 @@ class Harness:
         self.variables = {f"master-{number}": {} for number in range(1, size + 1)}
         self.site = Site({})
         self.log = []
+        self.snapshots = []
         self.stamp = datetime.now(UTC).replace(microsecond=0) - STAMP_LAG
         self.stand_ins = StandIns(self)
         self._is_deployed = deployed
@@ -251,6 +254,27 @@ class Harness:
         self.stand_ins.host_locks.pop(name, None)
         self.stop(name)
 
+    def flip(self, name, flaw=1):
+        """Change a value in a running member's database. From now on, members check their peers' data at a start."""
+        self.site.hosts[name].data.flaw = flaw
+        for host in self.site.hosts.values():
+            host.peers = self.site.hosts
+
+    def damage(self, name, part="database"):
+        """Damage a member's data, so that it crashes at each start. `hosts.DAMAGE` has the parts."""
+        host = self.site.hosts[name]
+        host.data.damage = part
+        host.crash()
+        host.start_as_defined()
+        self.site.pass_time()
+
+    def wipe(self, name):
+        """Let a member lose its data."""
+        host = self.site.hosts[name]
+        host.crash()
+        host.data = None
+        self.site.pass_time()
+
     def reject(self, name, *texts):
         """Let etcd exit on a host if its definition has one of these texts, such as `NEW`. No text ends that."""
         self.site.hosts[name].rejects = lambda definition: any(text in definition for text in texts)
@@ -313,7 +337,13 @@ class Harness:
 
     def observe(self, members):
         """Return what the controller sees of these members."""
-        return self.site.observe(members)
+        observation = self.site.observe(members)
+        for member in members:
+            path = layout(member.settings).divergence
+            record = self.folder / "hosts" / member.name / path.removeprefix("/var/lib/")
+            if observation.hosts[member.name].error is None and record.is_file():
+                observation.hosts[member.name].texts[path] = record.read_text()
+        return observation
 
     def in_order(self, hosts):
         """Return the hosts of a task in the order in which they get their turns."""
@@ -356,7 +386,7 @@ class Harness:
     def advance_stamp(self):
         self.stamp += timedelta(seconds=1)
 
-    def save_backup(self, name):
+    def save_backup(self, name, **agreement):
         """Save a backup of a host's member in the workspace's store, and return its manifest."""
         self.advance_stamp()
         process = self.site.hosts[name].process
@@ -379,8 +409,11 @@ class Harness:
             hash_kv=1,
             quota=2**31,
             members=tuple(members),
+            member_id=hexadecimal(process.data.node_id),
+            **agreement,
         )
         self.site.backups[manifest.backup.id] = frozenset(process.data.writes)
+        self.site.backup_flaws[manifest.backup.id] = process.data.flaw
         database = manifest.backup.id.encode().ljust(4096)
         database += sha256(database).digest()
         store = FolderStore(self.workspace / "backups")

@@ -6,13 +6,23 @@ cluster that has a quorum. So a write that is acknowledged on renamed data, or b
 
 from __future__ import annotations
 
+import json
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from functools import cache
 
 from nornir_etcd.deployment.runtimes.container import Container
-from nornir_etcd.etcd.answers import Median, MemberInfo, MemberList, MemberStatus, Metrics, Probes, Quantile
+from nornir_etcd.etcd.answers import (
+    DamagedDatabase,
+    Median,
+    MemberInfo,
+    MemberList,
+    MemberStatus,
+    Metrics,
+    Probes,
+    Quantile,
+)
 from nornir_etcd.etcd.raft_log import RaftLog
 from nornir_etcd.etcd.versions import DOWNGRADES, version_or_none
 from nornir_etcd.model.apiserver import parse_apiserver
@@ -32,6 +42,7 @@ from nornir_etcd.model.observation import (
 )
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import discard_replaced_answers
+from nornir_etcd.observe.hashes import NOT_SCANNED
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import HASH, SILENT, Node
 
@@ -40,6 +51,13 @@ NO_QUORUM = Unknown("context deadline exceeded")
 NO_ANSWER = Unknown("no answer within 3 s")
 NO_SSH = Unknown("no SSH session")
 MIB = 2**20
+DAMAGE = {
+    "database": "panic: freepages: failed to get all reachable pages",
+    "pages": "panic: assertion failed: Page expected to be: 9, but self identifies as 0",
+    "log": '{"level":"fatal","msg":"discovery failed","error":"walpb: crc mismatch"}',
+    "empty log": '{"level":"panic","msg":"cannot use none as id"}',
+}
+"""What can be damaged, and how etcd then ends. "pages" are ones that only etcd reads."""
 _parse_apiserver = cache(parse_apiserver)
 
 
@@ -63,6 +81,8 @@ class Data:
     writes: set[int]
     has_new_writes: bool = False
     is_fragmented: bool = False
+    flaw: int = 0  # Members with the same number have the same values; 0 for the right ones.
+    damage: str = ""  # one of `DAMAGE`
 
 
 @dataclass
@@ -74,6 +94,7 @@ class Process:
     data: Data
     started: float
     is_starting: bool = True  # Nobody has waited for it yet, so it counts as down.
+    log: tuple[str, ...] = ()  # what it has logged, if it has ended because of its data
 
     @property
     def release(self):
@@ -100,6 +121,7 @@ class Host:
     is_hung: bool = False  # The kubelet does nothing.
     is_off: bool = False
     boots: int = 0
+    peers: dict[str, Host] = field(default_factory=dict, repr=False)  # all hosts, if it checks their data at its start
 
     @property
     def paths(self):
@@ -136,8 +158,24 @@ class Host:
         if self.data.raft.leader == self.data.node_id:
             self.data.raft.leader = 0
         assert self.process.release.series >= self.data.raft.speaks, f"{self.node.name}: the release is too old"
-        if self.rejects and self.rejects(self.process.text):
+        self.process.log = (DAMAGE[self.data.damage],) if self.data.damage else self._initial_check()
+        if self.process.log or (self.rejects and self.rejects(self.process.text)):
             self.crash()
+
+    def _initial_check(self):
+        """Return the log with which etcd's initial corruption check ends a member. A new member is not checked."""
+        data = self.data
+        entries = []
+        for peer in self.peers.values() if data.writes else ():
+            urls = [peer.node.member.peer_url]
+            if not peer.process or peer.process.data.raft is not data.raft:
+                entries.append({"level": "warn", "msg": "failed hash kv request", "remote-peer-endpoint": urls[0]})
+            elif (flaw := peer.process.data.flaw) != data.flaw:
+                differs = {"msg": "found different hash values from remote peer", "remote-peer-hash": flaw}
+                entries.append({"level": "warn", **differs, "remote-peer-endpoints": urls})
+        if not any("remote-peer-hash" in entry for entry in entries):
+            return ()
+        return tuple(map(json.dumps, (*entries, {"level": "fatal", "msg": "found data inconsistency with peers"})))
 
     def start_as_defined(self):
         """Start etcd as the host does when it boots."""
@@ -179,6 +217,8 @@ class Host:
         found = DataDirectory("guard", content=("member",)) if self.is_prepared else DataDirectory("empty")
         if self.data:
             found = DataDirectory("member", self.data.node_id, self.data.raft.id, ("member",))
+        if self.data and self.data.damage == "empty log":
+            found = DataDirectory("other", content=("member", "member/snap", "member/wal"), log_damage="it is empty")
         former = tuple((data.node_id, data.raft.id) for data in kept)
         return found._replace(restored=tuple(self.restored), replaced=tuple(self.replaced), former=former)
 
@@ -248,6 +288,8 @@ class Site:
         first: the cluster that the first deploy has created.
         rafts: the clusters that restores and recoveries have created, by their tokens.
         backups: the writes in each backup, by its ID.
+        backup_flaws: the flaw of each backup's data, by its ID.
+        is_large: whether only snapshots can compare the members' data.
         watched: the cluster that has last served. Only its voters count as down.
         most_down: the names of the most voters that were down together.
         has_lost_quorum: whether those that were left were ever no quorum.
@@ -259,6 +301,8 @@ class Site:
         self.first = None
         self.rafts = {}
         self.backups = {}
+        self.backup_flaws = {}
+        self.is_large = False
         self.watched = None
         self.most_down = frozenset()
         self.has_lost_quorum = False
@@ -316,6 +360,8 @@ class Site:
                 raft.speaks = min(host.process.release.series for host in self.voting(raft))
             for host in self.running(raft):
                 data = host.process.data
+                if not data.writes:  # A new member gets the leader's database.
+                    data.flaw = next(voter.flaw for voter in voters if voter.node_id == raft.leader)
                 data.writes = set(writes)
                 data.has_new_writes = True
                 published = {"name": host.node.name, "client_urls": (host.node.member.client_url,)}
@@ -341,7 +387,10 @@ class Site:
             if data := host.data and next(iter(old), host.data):
                 index = len(data.writes) + 1
                 log = RaftLog(data.node_id, data.raft.id, 2, index, index, index, (), complete=True)
+                log = replace(log, damage="a record has a wrong checksum" if data.damage == "log" else "")
                 disks[name] = Disk(log, host.now, tuple(data.raft.members.values()))
+                if data.damage == "database":
+                    disks[name] = DamagedDatabase(f"{name}: its database is cut off")
         return disks
 
     def endpoint(self, host):
@@ -364,11 +413,14 @@ class Site:
         if not leader or is_learner:
             return endpoint
         members = MemberList(raft.id, data.node_id, tuple(raft.members.values()))
-        answers = {"members": members, "alarms": (), "read_seconds": 0.004, "hash": HASH}
+        answers = {"members": members, "alarms": (), "read_seconds": 0.004, "hash": self.hash_of(data)}
         probes = Probes(dict.fromkeys(("/livez", "/readyz", "/health"), 200))
         return endpoint._replace(
             **answers, metrics=self.metrics(host), probes=probes, cluster_version=spoken, auth=False
         )
+
+    def hash_of(self, data):
+        return NOT_SCANNED if self.is_large else HASH._replace(hash=HASH.hash + data.flaw)
 
     def metrics(self, host):
         """Return the metrics of a member on a good disk, which is connected to all others that run."""

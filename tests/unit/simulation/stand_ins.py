@@ -25,6 +25,7 @@ from nornir.plugins.runners import ThreadedRunner
 from nornir_etcd.apply.actions import FIRST_PARTS, FUNCTIONS
 from nornir_etcd.apply.certificates import issue
 from nornir_etcd.apply.data import apiserver_keys, backup
+from nornir_etcd.apply.data.agreement import agreement_of
 from nornir_etcd.apply.deployment.await_member import container_log
 from nornir_etcd.apply.kubeadm_config import observe_kubeadm_config
 from nornir_etcd.apply.locks import etcd as etcd_lock
@@ -37,9 +38,11 @@ from nornir_etcd.backups.store import backup_store
 from nornir_etcd.deployment.files import service, unit
 from nornir_etcd.engine import leaving
 from nornir_etcd.engine.git import commit_of
+from nornir_etcd.etcd.digest import Digest
 from nornir_etcd.exceptions import CommandFailed, HostUnreachable, StepFailed
 from nornir_etcd.model.backup_manifest import RestoreTestResult
 from nornir_etcd.model.exposure import Exposure
+from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.history import HISTORY_FILE
 from nornir_etcd.model.rows import ScriptRows
 from nornir_etcd.observe import (
@@ -68,7 +71,8 @@ from nornir_etcd.plan.start.verdict import TrialResult
 from nornir_etcd.ssh import files, session
 from nornir_etcd.ssh.result import CompletedScript
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.unknown import Unknown
+from nornir_etcd.unknown import NOT_READ, Unknown
+from tests.unit.builders import HASH
 from tests.unit.simulation.actions import Work
 from tests.unit.simulation.swaps import remembering, swapped
 
@@ -93,6 +97,17 @@ class SimulationFault(BaseException):
 
 class Killed(BaseException):
     """The controller was ended. It reaches no host any more, not even from a `finally` block."""
+
+
+class _Digest(Digest):
+    revision = HASH.revision
+    compact_revision = HASH.compact_revision
+
+    def __init__(self, flaw):
+        self.flaw = flaw
+
+    def hash_kv(self, *_):
+        return HASH._replace(hash=HASH.hash + self.flaw)
 
 
 class _HostLock:
@@ -284,12 +299,10 @@ class StandIns:
     # Readings.
 
     def _readings(self):
-        def unchanged(_nr, _cluster, observation, *_):
-            return observation
-
         return {
             cluster._observe_once: self._observe,
             observe_host: self._observe_host,
+            cluster.observe_from_one_host: lambda _, expected: self.harness.observe(expected.members),
             gate._read_metrics: lambda task, **_: self.site.metrics(self.site.hosts[task.host.name]),
             apiserver.query_readiness_on_host: lambda *_: (bool(self.site.serving()), "/readyz"),
             apiserver.is_compacted_by_clients: lambda *_: True,
@@ -298,7 +311,7 @@ class StandIns:
             compaction.with_compact_revisions: lambda _, state: state.observation,
             container_log: lambda task, **_: Result(task.host, result=[]),
             containers._check_registry: lambda *_, **__: True,
-            containers.read_crash_log: lambda *_, **__: (),
+            containers.read_crash_log: lambda task, **_: self.site.hosts[task.host.name].exited.log,
             disks.check_v2store: lambda *_, **__: True,
             disks._read_disk: lambda task, **_: self.site.disks([task.host.name])[task.host.name],
             disks._read_stored_version: self._stored_version,
@@ -314,7 +327,7 @@ class StandIns:
             restore_target.read_restore_target: lambda *_, **__: NOT_SIMULATED,
             run_test_restore: _pass_test_restore,
             running.observe_running_change: lambda *_: None,
-            snapshots.with_snapshot_hashes: unchanged,
+            snapshots.digest_snapshot: lambda task, **_: self._digest(task.host.name),
             stuck.observe_processes: lambda *_: {},
             try_starts: lambda _, starts: {start.member.name: TrialResult() for start in starts},
             v2_keys.observe_v2_keys: lambda *_: False,
@@ -326,6 +339,10 @@ class StandIns:
         observation = self.harness.observe([expected.member(name) for name in nr.inventory.hosts])
         if cluster.is_degraded(observation.hosts, observation.endpoints):
             facts |= if_degraded
+        if Fact.HASHES not in facts:
+            observation.endpoints.update(
+                {name: one._replace(hash=NOT_READ) for name, one in observation.endpoints.items()}
+            )
         if not ssh:
             unread = cluster._observe_hosts(nr, expected, observation.hosts, ssh=False)
             observation = replace(observation, hosts=unread, new_writes={})
@@ -346,7 +363,13 @@ class StandIns:
     def _save_backup(self, job, *_, **__):
         if not self.site.serving():
             raise StepFailed("the cluster has no quorum", host=job.task.host.name)
-        return self.harness.save_backup(job.task.host.name), []
+        name = job.task.host.name
+        agreement = agreement_of(job.cluster, job.observation, name, self._digest(name), job.compared)
+        return self.harness.save_backup(name, **agreement._asdict()), []
+
+    def _digest(self, name):
+        self.harness.snapshots.append(name)
+        return _Digest(self.site.hosts[name].process.data.flaw)
 
     # Connections.
 

@@ -13,11 +13,11 @@ from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.machine import Boot, OtherEtcd, OtherMember, Starter
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.plan.certificates.issue import leaf_request
-from nornir_etcd.plan.gate import apiservers, dangers, links, machine, start, voters
+from nornir_etcd.plan.gate import apiservers, dangers, data, links, machine, start, voters
 from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.mentions import Mentions
-from tests.unit.builders import NOW, World, authority, deployed, pair
+from tests.unit.builders import HASH, NOW, World, authority, deployed, pair
 from tests.unit.deployment.files.pod_samples import KUBEADM
 from tests.unit.plan.apiservers import OWN
 
@@ -113,6 +113,11 @@ def _outdated_list(world: World) -> ClusterObservation:
     return seen
 
 
+def _divergent(world: World, name: str) -> ClusterObservation:
+    world.nodes[name].hash = HASH._replace(hash=1)
+    return observed(world)
+
+
 def _alarm(world: World, alarms: Any) -> ClusterObservation:
     world.alarms = alarms
     return observed(world)
@@ -186,20 +191,32 @@ SITUATIONS = {
         voters.differing_lists, _outdated_list, f"{ABSENT} hand-over take-over", Mentions("lists")
     ),
     "another one is corrupt": Situation(
-        voters.corruption,
+        data.corruption,
         lambda world: _alarm(world, (Alarm(world.entry(world.nodes[OTHER]).id, "CORRUPT"),)),
         f"{ABSENT} take-over",
         Mentions("CORRUPT"),
     ),
     "it is corrupt itself": Situation(
-        voters.corruption,
+        data.corruption,
         lambda world: _alarm(world, (Alarm(world.entry(world.nodes[LEADER]).id, "CORRUPT"),)),
         "restart offline pause readdress machine take-over",
         Mentions("CORRUPT"),
     ),
+    "another one is divergent": Situation(
+        data.different_data, lambda world: _divergent(world, OTHER), ABSENT, Mentions(OTHER, "other data")
+    ),
+    "it is divergent itself": Situation(
+        data.different_data,
+        lambda world: _divergent(world, LEADER),
+        "restart offline pause readdress",
+        Mentions("other data"),
+    ),
+    "the next leader is divergent": Situation(
+        data.different_data, lambda world: _divergent(world, FOLLOWER), f"{ABSENT} take-over", Mentions("other data")
+    ),
     "the database is full": Situation(None, lambda world: _alarm(world, (Alarm(1, "NOSPACE"),)), ""),
     "alarms are unknown": Situation(
-        voters.corruption, lambda world: _alarm(world, NOT_READ), f"{ABSENT} take-over", Mentions("alarms")
+        data.corruption, lambda world: _alarm(world, NOT_READ), f"{ABSENT} take-over", Mentions("alarms")
     ),
     "its runtime is silent": Situation(
         voters.silent_runtime,

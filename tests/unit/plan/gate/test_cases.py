@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.apply.members.leader import _leader_candidates
+from nornir_etcd.apply.members.leader import leader_candidates
 from nornir_etcd.checks.deployment import apiserver
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.hosts import boot
@@ -54,7 +54,7 @@ def test_only_a_voter_that_reaches_all_others_gets_the_leadership(broken: set[tu
     assert bool(objections(Question("hand-over", state, LEADER))) == (not fit)
     if fit:
         task: Any = SimpleNamespace(host=SimpleNamespace(name=LEADER))
-        assert set(_leader_candidates(task, world.cluster, seen, 0)) == {
+        assert set(leader_candidates(task, world.cluster, seen, 0)) == {
             world.entry(world.nodes[name]).id for name in fit
         }
 

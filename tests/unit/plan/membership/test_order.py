@@ -225,9 +225,15 @@ def test_a_dead_member_goes_before_another_ones_data_are_set_aside() -> None:
     assert named(hosts, entries)[:3] == [("remove-member", "m3"), ("set-data-aside", "m4"), ("remove-member", "m4")]
 
 
+def test_one_of_two_voters_is_removed_before_it_stops() -> None:
+    steps = named([host(1), host(2, damage="alarm CORRUPT")], [entry(1), entry(2)])
+    assert steps[:3] == [("remove-member", "m2"), ("set-data-aside", "m2"), ("add-learner", "m2")]
+
+
 def test_a_member_with_corrupt_data_stays_if_the_others_are_no_quorum() -> None:
-    refusals = refused([host(1), host(2, damage="alarm CORRUPT")], [entry(1), entry(2)])
-    assert refusals == Refused("quorum.lost", "m2", "set-data-aside", Margin(1, 2))
+    hosts = [host(1), host(2, damage="alarm CORRUPT"), host(3)]
+    refusals = refused(hosts, [entry(1), entry(2), entry(3, healthy=False)])
+    assert refusals == Refused("quorum.lost", "m2", "set-data-aside", Margin(1, 3))
     refusals = refused([host(1, damage="alarm CORRUPT")], [entry(1)])
     assert refusals == Refused("quorum.lost", "m1", Margin(0, 1))
 

@@ -211,7 +211,7 @@ def test_a_plan_is_carried_out_up_to_the_next_change_of_membership() -> None:
     world = deployed()
     world[3].hash = HashKv(0xBAD, 7, 3)
     world.leads = "master-3"
-    assert plan(world).horizon == 2, "leadership is moved by what was seen when the member is stopped"
+    assert plan(world).horizon == 1, "the new leader is seen before anybody can get its data"
     assert plan(deployed()).horizon is None
     assert not plan(deployed()).again
 
@@ -312,15 +312,15 @@ def test_a_member_with_other_data_than_a_majority_is_repaired_when_that_is_agree
     assert planned.steps[1].margin == str(Margin(2, 3))
     (repair,) = planned.consents
     assert (repair.kind, repair.subject) == ("repair", "master-3")
-    assert "is corrupt (its hash (00000bad)" in repair.text
-    assert planned.steps[1].reason == Mentions("corrupt", "hash")
+    assert "it has other data than master-1, master-2" in repair.text
+    assert planned.steps[1].reason == Mentions("other data", "majority")
 
 
 def test_the_reason_for_a_repair_is_given_once() -> None:
     world = deployed()
     world[3].hash = HashKv(0xBAD, 7, 3)
     reasons = [step.reason for step in plan(world).steps]
-    assert len([reason for reason in reasons if "its hash (" in reason]) == 1
+    assert len([reason for reason in reasons if "other data" in reason]) == 1
     assert len(set(reasons)) == len(reasons)
 
 

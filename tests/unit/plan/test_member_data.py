@@ -1,4 +1,4 @@
-"""Whose data are called corrupt: only if there is no other explanation."""
+"""The verdict on each member's data. It is only called damaged or divergent if there is no other explanation."""
 
 from __future__ import annotations
 
@@ -8,13 +8,15 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.etcd.answers import Alarm, HashKv
+from nornir_etcd.etcd.answers import Alarm, DamagedDatabase, HashKv
 from nornir_etcd.model.state import cluster_state
-from nornir_etcd.plan.corruption import corruption_doubts, corruption_evidence
 from nornir_etcd.plan.data.backup import snapshot_sender
+from nornir_etcd.plan.member_data import data_doubts, data_to_replace, judge_data
+from nornir_etcd.plan.members.remedies import repair_remedy
+from nornir_etcd.plan.sides import new_record
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.mentions import Mentions
-from tests.unit.builders import deployed
+from tests.unit.builders import NOW, deployed
 from tests.unit.checks.seen import endpoint, host
 
 if TYPE_CHECKING:
@@ -53,11 +55,11 @@ def seen(world: World) -> ClusterObservation:
 
 
 def certain(world: World) -> dict[str, str]:
-    return corruption_evidence(cluster_state(world.cluster, seen(world)))
+    return data_to_replace(cluster_state(world.cluster, seen(world)))
 
 
 def said(world: World) -> str:
-    return "\n".join(corruption_doubts(cluster_state(world.cluster, seen(world))))
+    return "\n".join(data_doubts(cluster_state(world.cluster, seen(world))))
 
 
 def test_nothing_is_reported_for_a_healthy_cluster() -> None:
@@ -174,7 +176,7 @@ def hashed(*hashes: Maybe[HashKv]) -> World:
 
 
 def test_a_hash_that_a_majority_of_all_voters_contradicts_is_corrupt_data() -> None:
-    assert certain(hashed(A, B, A)) == {"master-2": Mentions("0000000b", "master-1, master-3", "majority")}
+    assert certain(hashed(A, B, A)) == {"master-2": Mentions("master-1, master-3", "majority")}
     assert set(certain(hashed(A, B, A, C, A))) == {"master-2", "master-4"}
     assert said(hashed(A, B, A)) == ""
 
@@ -191,7 +193,7 @@ def test_a_hash_that_a_majority_of_all_voters_contradicts_is_corrupt_data() -> N
 )
 def test_without_a_majority_nobody_is_called_corrupt(hashes: tuple[Maybe[HashKv], ...]) -> None:
     assert certain(hashed(*hashes)) == {}
-    assert said(hashed(*hashes)) == Mentions("different hashes", "no majority")
+    assert said(hashed(*hashes)) == Mentions("different data", "no majority")
 
 
 @pytest.mark.parametrize("other", [HashKv(0xB, 8, 3), HashKv(0xB, 7, 4), Unknown("compacted")])
@@ -279,9 +281,8 @@ def test_a_log_without_a_crash_message_is_no_evidence(lines: tuple[str, ...]) ->
 
 def test_a_log_is_no_evidence_if_something_runs_or_answers() -> None:
     world = stopped(deployed(3), (CRC,))
-    for client_port in (True, Unknown("no answer")):
-        endpoint(world, "master-3", client_port=client_port)
-        assert (certain(world), said(world)) == ({}, "")
+    endpoint(world, "master-3", client_port=True)
+    assert (certain(world), said(world)) == ({}, "")
     endpoint(world, "master-3", client_port=False)
     (container,) = world[3].containers()
     host(world, "master-3", containers=(replace(container, state="CONTAINER_RUNNING"), container))
@@ -313,19 +314,106 @@ def test_a_member_that_refuses_to_start_beside_a_majority_of_other_data_is_found
     assert said(world) == ""
 
 
+def verdicts(world: World, kept: str = "") -> list[str]:
+    """Return a word for each member. A question mark shows that a divergence is not proven now."""
+    judged = judge_data(cluster_state(replace(world.cluster, kept=kept), seen(world)))
+    words = []
+    for verdict in judged.values():
+        word = "disputed" if verdict.is_disputed else "locked out" if verdict.is_locked_out else verdict.state
+        words.append(word + "?" * (word == "divergent" and not verdict.is_proven))
+    return words
+
+
+def test_a_member_that_differs_from_one_of_a_majority_is_divergent() -> None:
+    world = deployed(3)
+    assert verdicts(stopped(world, initial_check(world, {1: 10}))) == ["whole", "whole", "divergent"]
+
+
+def test_a_member_that_refuses_to_start_votes_with_the_peer_that_its_log_does_not_name() -> None:
+    world = hashed(B, A, A)
+    assert verdicts(stopped(world, initial_check(world, {1: 11}))) == ["divergent", "whole", "locked out"]
+    assert certain(world).keys() == {"master-1", "master-3"}
+
+
+def test_a_peer_that_was_not_compared_at_the_start_gives_no_vote() -> None:
+    world = hashed(B, A, A)
+    silent = {"level": "warn", "msg": "failed hash kv request", "remote-peer-endpoint": world[2].member.peer_url}
+    assert verdicts(stopped(world, (json.dumps(silent), *initial_check(world, {1: 11})))) == ["disputed"] * 3
+    assert certain(world) == {}
+
+
+def record_of(world: World) -> str:
+    return new_record(cluster_state(world.cluster, seen(world)), NOW).text
+
+
+def with_record(world: World, text: str, *names: str) -> World:
+    for name in names or world.names:
+        texts = seen(world).hosts[name].texts
+        host(world, name, texts=texts | {world.state.member(name).paths.divergence: text})
+    return world
+
+
 @pytest.mark.parametrize(
-    "hashes",
+    ("before", "now", "expected"),
     [
-        {1: 10},  # the other one is as it is, or was not asked
-        {1: 10, 2: 11},
-        {1: 10, 3: 10},  # itself is no peer
+        ((B, A, A), (NOT_READ,) * 3, ["divergent?", "whole", "whole"]),
+        ((B, A, A), (B, A, NOT_READ), ["divergent?", "whole", "whole"]),
+        ((B, A, A), (B, A, A), ["divergent", "whole", "whole"]),
+        ((B, A, A), (A, A, A), ["whole"] * 3),
+        ((B, A, A), (A, A, NOT_READ), ["whole"] * 3),
+        ((B, A, A), (A._replace(is_kept=True),) * 3, ["divergent?", "whole", "whole"]),
+        ((B, A, A), (B, A, C), ["disputed"] * 3),
+        ((A, B, C), (NOT_READ,) * 3, ["disputed"] * 3),
+        ((A, B, C), (A, A, NOT_READ), ["whole", "whole", "divergent?"]),
+        ((A, B, NOT_READ), (A, B, B), ["divergent", "whole", "whole"]),
     ],
 )
-def test_a_member_that_refuses_to_start_beside_others_may_be_right(hashes: dict[int, int]) -> None:
-    world = deployed(3)
-    stopped(world, initial_check(world, hashes))
-    assert certain(world) == {}
-    assert said(world) == Mentions("master-3", "refuses to start", "no majority", lines=1)
+def test_a_recorded_verdict_lasts_until_a_comparison_ends_it(before, now, expected) -> None:
+    world = with_record(hashed(*now), record_of(hashed(*before)), "master-2")
+    assert verdicts(world) == expected
+    assert set(certain(world)) == {
+        name for name, word in zip(world.nodes, expected, strict=True) if word == "divergent"
+    }
+
+
+def test_a_record_does_not_apply_to_another_member_or_cluster() -> None:
+    text = record_of(hashed(B, A, A))
+    world = hashed(*[NOT_READ] * 3)
+    for own_id in (number(world, 1), world.state.cluster_id):
+        assert verdicts(with_record(hashed(*[NOT_READ] * 3), text.replace(f"{own_id:x}", "abc"))) == ["whole"] * 3
+
+
+def test_a_new_member_with_a_copy_of_the_wrong_data_gives_it_no_majority() -> None:
+    world = hashed(B, A, B)
+    text = record_of(hashed(B, A, A)).replace(f"{number(world, 3):x}", "abc")
+    assert verdicts(with_record(world, text)) == ["divergent?", "whole", "divergent?"]
+
+
+def test_the_old_record_of_a_host_that_was_down_does_not_count() -> None:
+    old = record_of(hashed(B, A, A))
+    world = with_record(hashed(*[NOT_READ] * 3), record_of(with_record(hashed(A, A, A), old)))
+    assert verdicts(with_record(world, old, "master-3")) == ["whole"] * 3
+
+
+@pytest.mark.parametrize("text", ["", "{", "[]", '{"number": 0}', "\0" * 100])
+def test_a_damaged_record_is_ignored(text: str) -> None:
+    assert verdicts(with_record(deployed(3), text)) == ["whole"] * 3
+
+
+def test_the_damaged_snapshot_of_the_only_member_is_remembered() -> None:
+    text = record_of(hashed(DamagedDatabase("its snapshot is a damaged database")))
+    world = with_record(hashed(NOT_READ), text)
+    assert "restore" in repair_remedy(cluster_state(world.cluster, seen(world)))
+    assert verdicts(with_record(hashed(A), text)) == ["whole"]
+
+
+def test_a_healthy_cluster_needs_no_record() -> None:
+    assert new_record(deployed(3).state, NOW) is None
+
+
+def test_the_operators_choice_decides_a_dispute_but_does_not_overrule_a_majority() -> None:
+    assert verdicts(hashed(A, B, C), kept="master-2") == ["divergent?", "whole", "divergent?"]
+    assert verdicts(hashed(A, B, A), kept="master-2") == ["whole", "divergent", "whole"]
 
 
 def test_two_pieces_of_evidence_are_reported_together() -> None:
