@@ -157,7 +157,9 @@ def _stop_apiserver(task: Task, work: StepWork) -> Result:
 def _stop_member(task: Task, work: StepWork) -> Result:
     """Stop the host's member. If the other deploy mode can start it too, that manifest or unit is archived."""
     # A host of an adopted cluster joins with a copy of another member's definition. That needs the same deploy mode.
-    keep_urls(task, work.member, always=work.member.paths.foreign and work.desired.find(UnmovedHosts) is not None)
+    # A retirement keeps the definition too, and may be continued by a run that can no longer read it.
+    is_needed = work.desired.find(UnmovedHosts) is not None or work.cluster.is_retiring
+    keep_urls(task, work.member, always=work.member.paths.foreign and is_needed)
     state = cluster_state(work.cluster, work.observation)
     if state.leader == task.host.name and len(state.members) > 1:
         time.sleep(LEADER_STOP_DELAY_SECONDS)

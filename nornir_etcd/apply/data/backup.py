@@ -5,6 +5,7 @@ A backup that `upgrade` or another change saves also contains that run's lock, i
 
 import time
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import AbstractContextManager
 from dataclasses import asdict, replace
 from datetime import UTC, datetime
 from pathlib import PurePosixPath
@@ -174,7 +175,14 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
         return Result(task.host, changed=True, diff=f"+ {store.place}/{cluster.name}: a backup\n")
     observation = observation or observe_from_one_host(task, cluster)
     hosts = task.nornir.inventory.hosts if hosts is None else hosts
-    job = _BackupJob(task, cluster, observation, hosts, store, compared)
+    job = BackupJob(task, cluster, observation, hosts, store, compared=compared)
+    return store_backup(job, tell, accept_new_line=accept_new_line)
+
+
+def store_backup(job: BackupJob, tell: Callable[[int, int], None], *, accept_new_line: bool = False) -> Result:
+    """Save the backup, and remove the expired ones. The result and the errors are those of `save_backup`."""
+    task, cluster, observation, _, store, _, compared = job
+    settings = cluster.member(task.host.name).settings
     try:
         manifest, notes = _save(job, tell, accept_new_line=accept_new_line)
     except EtcdError as error:
@@ -189,7 +197,7 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
     return Result(task.host, changed=True, diff=saved.diff, result=saved)
 
 
-class _BackupJob(NamedTuple):
+class BackupJob(NamedTuple):
     """The arguments of `save_backup`, with the cluster's store."""
 
     task: Task
@@ -197,20 +205,26 @@ class _BackupJob(NamedTuple):
     observation: ClusterObservation
     hosts: Mapping[str, Host]
     store: Store
-    compared: Digests | None
+    database: AbstractContextManager[DatabaseStream] | None = None  # None asks the host's member for a snapshot.
+    compared: Digests | None = None
 
 
 def _save(
-    job: _BackupJob, report_progress: Callable[[int, int], None], *, accept_new_line: bool
+    job: BackupJob, report_progress: Callable[[int, int], None], *, accept_new_line: bool
 ) -> tuple[BackupManifest, list[str]]:
     """Stream the database of the task's host to the store. Return the manifest, and the notes about the backup."""
-    task, cluster, observation, hosts, store, compared = job
+    task, cluster, observation, hosts, store, source, compared = job
     member = cluster.member(task.host.name)
     settings = member.settings
     with ThreadPool(1, "host files") as pool:
         reading = pool.submit(read_private_content, task, cluster, hosts)
         history = _read_history(store, cluster)
-        client = etcd_client(task.host, task.nornir.config, member)
+        source = source or stream_database(
+            etcd_client(task.host, task.nornir.config, member),
+            timeout=settings.etcd_snapshot_timeout,
+            patience=settings.etcd_timeout,
+            report_progress=report_progress,
+        )
         state = _sender_state(task, cluster, observation)
         v2_keys = _read_v2_keys(job, state)
         content = reading.result()
@@ -218,10 +232,7 @@ def _save(
     if misdated:
         save_record(store, Backup(cluster.name, created_at).order, MisdatedBackups(ids=misdated))
     lacks = (*content.lacks, V2_KEYS) if v2_keys is True else content.lacks
-    timeout = settings.etcd_snapshot_timeout
-    with stream_database(
-        client, timeout=timeout, patience=settings.etcd_timeout, report_progress=report_progress
-    ) as database:
+    with source as database:
         snapshot = SnapshotFacts(cluster, member.name, database, history, observation, accept_new_line, compared)
         manifest = _backup_manifest(created_at, cluster, state, database)
         manifest = manifest.model_copy(update={"releases": _running_releases(observation), "lacks": lacks})
@@ -236,7 +247,7 @@ def _save(
     return manifest, notes
 
 
-def _read_v2_keys(job: _BackupJob, sender: MemberState) -> Maybe[bool]:
+def _read_v2_keys(job: BackupJob, sender: MemberState) -> Maybe[bool]:
     """Return whether the cluster has keys of the v2 API. The result is only unknown if that API is known to be on."""
     others = (member for member in job.cluster.members if member.name in job.hosts)
     states = [sender, *(MemberState.of(member, job.observation.hosts[member.name]) for member in others)]

@@ -119,7 +119,9 @@ def _read_host(host: Host, config: Config, member: Member) -> tuple[dict[str, tu
     """
     paths = layout(member.settings)
     timeout = member.settings.etcd_host_timeout
-    files = read_files(host, config, expected_files(paths), timeout)
+    files = read_files(host, config, (*expected_files(paths), paths.stopped), timeout)
+    if stopped := files.pop(paths.stopped, None):  # A retirement stops the members before its last backup.
+        files.setdefault(paths.definition, stopped)
     manifest = paths.apiserver_manifest
     if manifest not in files:
         return files, []
