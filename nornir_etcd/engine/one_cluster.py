@@ -22,6 +22,7 @@ from nornir_etcd.model.state import cluster_state
 from nornir_etcd.model.unfinished import REPLACEMENTS
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.plan.members.absence import is_retired
+from nornir_etcd.plan.members.retired_data import retired_data_notes
 from nornir_etcd.report.members import member_reports
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.unknown import NOT_ASKED
@@ -52,7 +53,8 @@ def _run_unless_retired(
         state = cluster_state(cluster, observe(limited, cluster, ssh=run.options.ssh))
     if is_retired(state):
         outcome = Outcome.UNCHANGED if command.changes_hosts else Outcome.CHECKED
-        return ClusterReport(name=cluster.name, outcome=outcome, members=[], is_retired=True)
+        notes = retired_data_notes(state)
+        return ClusterReport(name=cluster.name, outcome=outcome, members=[], notes=notes, is_retired=True)
     return (command.sequence or run_default_sequence)(command, nr, inventory, cluster, run)
 
 

@@ -33,6 +33,7 @@ from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.deployment.releases import running_releases
 from nornir_etcd.plan.desired import Renewal
 from nornir_etcd.plan.members.absence import refusals_for_absence
+from nornir_etcd.plan.members.retired_data import retired_data_notes
 from nornir_etcd.report.authority import authority_report
 from nornir_etcd.report.members import connection_notes, controller_certificates, member_reports
 from nornir_etcd.report.mesh import mesh
@@ -226,10 +227,12 @@ def _notes(command: Command, progress: ClusterProgress) -> Iterator[str]:
     differs = in_inventory != version if in_inventory else situation.cluster.managed
     if version and differs and set(running_releases(situation.state).values()) == {parse_version(version)}:
         yield f"set etcd_version to {version} in the inventory as well: all commands use it"
-    if unmoved := situation.desired.find(UnmovedHosts):
+    if (unmoved := situation.desired.find(UnmovedHosts)) and not situation.cluster.is_retiring:
         yield f"the move to etcd_deploy_mode is left to `nornir-etcd deploy` on {', '.join(unmoved.names)}"
     if situation.cluster.is_retiring and command.plans is None:
         yield "all members are absent: `nornir-etcd members apply` retires the cluster"
+    if command.checks or situation.cluster.is_retiring:
+        yield from retired_data_notes(situation.state)
     yield from situation.notes
     yield from dict.fromkeys(progress.notes)  # Several rounds may have the same step.
     yield from progress.plan.notes

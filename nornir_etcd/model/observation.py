@@ -98,6 +98,15 @@ class ApiServerState(NamedTuple):
         return self.containers[0] if not isinstance(self.containers, Unknown) and self.containers else None
 
 
+class KeptData(NamedTuple):
+    """Data that was set aside for good, because its member has left, or its cluster was replaced or retired."""
+
+    stamp: str  # when it was set aside, such as 20260102T030405Z
+    folder: str  # the path of what was its folder `member`
+    node_id: int
+    cluster_id: int
+
+
 class DataDirectory(NamedTuple):
     """A member's data directory, identified by its WAL metadata record. File names prove nothing."""
 
@@ -110,6 +119,7 @@ class DataDirectory(NamedTuple):
     former: tuple[tuple[int, int], ...] = ()  # member and cluster ID of all data that was set aside on the host
     least_index: int = 0  # the raft index at which the last WAL file begins; etcd begins one every 64 MB
     log_damage: str = ""  # why the folder member/wal identifies no member, although it exists
+    kept: tuple[KeptData, ...] = ()  # the data that was set aside for good, even if the directory itself is absent
 
     @property
     def is_replacing(self) -> bool:

@@ -39,10 +39,10 @@ def deploy(
     plan: ReviewedPlan = None,
     accept_downtime: AcceptDowntime = False,
     accept_no_margin: AcceptNoMargin = False,
-    accept_empty: Annotated[bool, Option("Start an empty cluster although it has backups.")] = False,
+    accept_empty: Annotated[bool, Option("Start an empty cluster although it has backups or retired data.")] = False,
     ask: Annotated[
         Callable[[str], bool] | None,
-        Option("", python="Called with a question before an empty cluster starts that has backups. True confirms."),
+        Option("", python="Called with a question before an empty cluster starts over old data. True confirms."),
     ] = None,
     update_kubeadm_config: Annotated[
         bool, Option("Add etcd_metrics_address to kubeadm's configuration. An address that it has is always updated.")

@@ -18,7 +18,15 @@ from nornir_etcd.etcd.wal import HEAD_BYTES, member_and_cluster_id
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.kubespray import host_of
-from nornir_etcd.model.observation import ApiServerState, DataDirectory, FileState, HostObservation, Listener, Process
+from nornir_etcd.model.observation import (
+    ApiServerState,
+    DataDirectory,
+    FileState,
+    HostObservation,
+    KeptData,
+    Listener,
+    Process,
+)
 from nornir_etcd.model.paths import PURGED_INFIX, REMOVED_INFIX, REPLACED_INFIX, RESTORED_INFIX, Layout
 from nornir_etcd.model.selinux import parse_denials
 from nornir_etcd.observe.scripts import listeners, processes, targets
@@ -337,7 +345,7 @@ def _data_directory(output: HostOutput, state: FileState | None, paths: Layout) 
     if state is None:
         return Unknown(f"{paths.data} could not be read")
     if state.kind == "absent":
-        return DataDirectory("absent")
+        return DataDirectory("absent", kept=tuple(_kept_data(output["former"].stdout, paths)))
     if output["data"].code or "wal" not in output:
         return Unknown(f"{paths.data} could not be listed")
     names = [name for name in output["data"].stdout.splitlines() if name not in paths.certificates_in_data]
@@ -351,15 +359,24 @@ def _data_directory(output: HostOutput, state: FileState | None, paths: Layout) 
     return data._replace(
         restored=tuple(token for kind, token in tokens if kind == RESTORED_INFIX),
         replaced=tuple(token for kind, token in tokens if kind == REPLACED_INFIX),
-        former=tuple(_previous_data_ids(output["former"].stdout)),
+        former=tuple(ids for _, ids in _previous_data(output["former"].stdout)),
+        kept=tuple(_kept_data(output["former"].stdout, paths)),
     )
 
 
-def _previous_data_ids(text: str) -> Iterator[tuple[int, int]]:
-    """Yield the member and cluster IDs of each data directory that was set aside. Skip unreadable WAL files."""
+def _previous_data(text: str) -> Iterator[tuple[str, tuple[int, int]]]:
+    """Yield the folder, and the member and cluster IDs, of all data that was set aside. Skip unreadable WAL files."""
     for line in text.splitlines():
+        head, _, folder = line.partition("|")
         with suppress(ValueError):
-            yield member_and_cluster_id(bytes.fromhex(line))
+            yield folder, member_and_cluster_id(bytes.fromhex(head))
+
+
+def _kept_data(text: str, paths: Layout) -> Iterator[KeptData]:
+    pattern = rf"{re.escape(paths.data)}(?:/member)?{re.escape(REMOVED_INFIX)}(\d{{8}}T\d{{6}}Z(?:-\d+)?)(?:/member)?"
+    for folder, ids in _previous_data(text):
+        if name := re.fullmatch(pattern, folder):
+            yield KeptData(name[1], folder, *ids)
 
 
 def _present_data(output: HostOutput, paths: Layout, content: tuple[str, ...]) -> Maybe[DataDirectory]:

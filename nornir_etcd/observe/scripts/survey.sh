@@ -93,13 +93,13 @@ wal() {
     shift $(($# - 1))
     printf 'last %s\n' "${1##*/}"
 }
-# Prints the start of the WAL of each data directory that was set aside, one on each line. This includes the replaced
-# data that an interrupted restore has not renamed yet.
+# Prints the start of the WAL of each data directory that was set aside, with its folder, one on each line. This
+# includes the replaced data that an interrupted restore has not renamed yet.
 # shellcheck disable=SC2005,SC2046 # joins the lines
 former() {
     for folder in "$data$removed"*/member "$guard$removed"* "$guard$replaced"*; do
         for path in "$folder"/wal/*.wal; do
-            [ ! -f "$path" ] || echo $(od -An -v -tx1 -N "$wal_head" "$path")
+            [ ! -f "$path" ] || echo $(od -An -v -tx1 -N "$wal_head" "$path") "|$folder"
             break
         done
     done

@@ -9,6 +9,7 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.disks import Recovery, newest_disk
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.desired import DesiredState
+from nornir_etcd.plan.members.retired_data import describe_folders, retired_folders
 from nornir_etcd.plan.step import Consent, Plan
 from nornir_etcd.unknown import Maybe, Unknown
 
@@ -21,14 +22,20 @@ def starts_empty(planned: Plan, desired: DesiredState, state: ClusterState) -> b
 
 
 def confirm_empty_start(planned: Plan, state: ClusterState, history: Maybe[BackupHistory], *, dry_run: bool) -> Plan:
-    """Return the plan for an empty cluster with a confirmation added, unless the cluster certainly has no backup."""
+    """Return the plan for an empty cluster with a confirmation added, unless it has no backup and no retired data."""
+    sources = []
+    remedy = "run `nornir-etcd restore` instead"
     if isinstance(history, Unknown):
-        backups = f"it is unknown whether it has backups ({history.reason})"
+        sources.append(f"it is unknown whether it has backups ({history.reason})")
     elif history.manifests:
-        backups = f"it has backups, the newest is {history.manifests[-1].backup.id}"
+        sources.append(f"it has backups, the newest is {history.manifests[-1].backup.id}")
     else:
+        remedy = "see `nornir-etcd verify`"
+    if retired := retired_folders(state):
+        sources.append(f"it has retired data in {describe_folders(retired)}")
+    if not sources:
         return planned
-    text = f"this starts an empty cluster, and {backups}; to get its data back, run `nornir-etcd restore` instead"
+    text = f"this starts an empty cluster, and {', and '.join(sources)}; to get its data back, {remedy}"
     if dry_run:  # A dry run asks no questions, so the warning becomes a note.
         planned = planned._replace(notes=(f"{state.name}: {text}", *planned.notes))
     return planned._replace(consents=(*planned.consents, Consent("empty", state.name, text)))

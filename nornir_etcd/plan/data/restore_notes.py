@@ -14,6 +14,7 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.data import progress
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.desired import DesiredState
+from nornir_etcd.plan.members.retired_data import describe_folders, retired_folders
 from nornir_etcd.unknown import Maybe, Unknown
 
 
@@ -23,10 +24,18 @@ def consequence(desired: DesiredState, state: ClusterState, restoration: Restora
     if restoration.manifest is not None:
         replaced += f" ({backup_age(desired, restoration.manifest)}, {_content(state, restoration.manifest)})"
     loss = f"later writes would be lost ({_writes_so_far(state, restoration)})"
+    if retired := only_retired_data(state):
+        loss = f"any later writes would not be restored; the retired data stays in {describe_folders(retired)}"
     downtime = "etcd would stop meanwhile"
     if any(member.host.apiserver is not None for member in state.members):
         downtime = "etcd and its API servers would stop meanwhile"
     return "; ".join((replaced, loss, downtime, *_added_keys(restoration), *_key_problems(restoration)))
+
+
+def only_retired_data(state: ClusterState) -> dict[str, str]:
+    """Return the folders with the retired data by host, unless a host shows that the cluster has run since."""
+    has_run = any(member.has_data or member.has_definition or member.is_stopped for member in state.members)
+    return {} if has_run else retired_folders(state)
 
 
 def _added_keys(restoration: Restoration) -> list[str]:
@@ -93,6 +102,19 @@ def loss_note(before: ClusterState, restoration: Restoration, by_host: Mapping[s
     if count.least:
         return f"at least {_lost(count.least)} ({doubt})"
     return f"any later writes were lost (none were found, but {doubt})"
+
+
+def retired_writes_note(before: ClusterState, restoration: Restoration, by_host: Mapping[str, Maybe[OldData]]) -> str:
+    """Like `loss_note`, but from the retired data. A member that had crashed may have more writes in its WAL."""
+    count = _count(before, restoration, _newest(by_host))
+    if isinstance(count, Unknown):
+        return f"any later writes were not restored (number unknown: {count.reason})"
+    if count.most == 0:
+        return "no later writes were found in the retired data"
+    if not count.least:
+        return f"any later writes are only in the retired data ({count.reason})"
+    writes = "1 later write is" if count.least == 1 else f"{count.least:,} later writes are"
+    return f"at least {writes} only in the retired data"
 
 
 def _lost(count: int) -> str:

@@ -18,6 +18,7 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.apiserver.reliance import etcd_files_in_use
 from nornir_etcd.plan.deployment.origin import origin_refusals
+from nornir_etcd.plan.members.retired_data import retired_folders
 from nornir_etcd.plan.mounts import unmounted_data
 from nornir_etcd.unknown import Maybe, Unknown
 
@@ -26,25 +27,35 @@ NO_CLUSTER_CODES = ("quorum.none", "etcd.unreachable", "recover.no_data")
 _DEPLOY = "run `nornir-etcd deploy`"
 _RESTORE = "run `nornir-etcd restore`"
 _FIND_BACKUPS = f"set etcd_backup_store to its backups, and {_RESTORE}"
+_FROM_RETIRED_DATA = (
+    f"{_FIND_BACKUPS}; if it has none, copy member/snap/db from the retired data to this machine, and pass it to "
+    "`nornir-etcd restore --file`; to start empty, run `nornir-etcd deploy --accept-empty`"
+)
 
 
 def empty_members(state: ClusterState) -> list[MemberState]:
     """Return the members whose hosts could be read, if there is no sign of etcd on any host; otherwise none."""
     if any(host.status or True in (host.endpoint.client_port, host.endpoint.peer_port) for host in state.hosts):
         return []
-    if not all(_is_empty(host) for host in state.hosts if host.host.error is None) or origin_refusals(state):
+    retired = retired_folders(state)
+    readable = [host for host in state.hosts if host.host.error is None]
+    if not all(_is_empty(host, is_retired_host=host.name in retired) for host in readable) or origin_refusals(state):
         return []
     return [member for member in state.members if member.host.error is None]
 
 
-def _is_empty(member: MemberState) -> bool:
-    """Return whether a host certainly has no member, no data that was set aside, and no unmounted data disk."""
+def _is_empty(member: MemberState, *, is_retired_host: bool) -> bool:
+    """Return whether a host certainly has no member, no data that was set aside, and no unmounted data disk.
+
+    What a retirement leaves does not count: the retired data, and an exited container until the kubelet removes it.
+    """
     data = member.data
     if isinstance(data, Unknown) or data.state not in {"absent", "empty", "guard"}:
         return False
-    if data.restored or data.replaced or data.former:
+    if data.restored or data.replaced or (data.former and not is_retired_host):
         return False
-    return member.lacks_definition and member.host.container is None and unmounted_data(member) is None
+    lacks_container = member.host.container is None or (is_retired_host and member.host.is_idle)
+    return member.lacks_definition and lacks_container and unmounted_data(member) is None
 
 
 def absence(state: ClusterState, backups: Maybe[NewestBackups] | None, issued: Container[str]) -> Fault | None:
@@ -64,8 +75,10 @@ def absence(state: ClusterState, backups: Maybe[NewestBackups] | None, issued: C
         return _partial_absence(
             state, empty, may_have_existed=bool(restore) or lacks_issued or not state.cluster.managed
         )
-    if restore:
-        return Fault("no host has etcd or its data", restore)
+    retired = retired_folders(state)
+    if restore or (retired and state.cluster.managed):
+        problem = "no host has etcd, and only retired data is left" if retired else "no host has etcd or its data"
+        return Fault(problem, restore or _FROM_RETIRED_DATA)
     if not state.cluster.managed:
         remedy = f"check the addresses and paths in the inventory; if the cluster is lost, {_FIND_BACKUPS}"
         return Fault("no host has the etcd that the inventory describes", remedy)
@@ -118,7 +131,8 @@ def has_remains(member: MemberState) -> bool:
         return member.status is not None or member.endpoint.client_port is True
     paths = member.paths
     unused = () if paths.foreign else {CERTIFICATE, KEY, CA} - etcd_files_in_use(member)
-    has_files = member.has_definition or any(member.host.has(f"{paths.etcd}/{name}") for name in unused)
+    has_definition = member.has_definition or member.is_stopped
+    has_files = has_definition or any(member.host.has(f"{paths.etcd}/{name}") for name in unused)
     return (
         has_files
         or is_running(member)

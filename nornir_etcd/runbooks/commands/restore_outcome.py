@@ -20,7 +20,7 @@ from nornir_etcd.observe.old_data import read_old_data
 from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.restoration import Restoration
-from nornir_etcd.plan.data.restore_notes import loss_note, notes_afterwards
+from nornir_etcd.plan.data.restore_notes import loss_note, notes_afterwards, only_retired_data, retired_writes_note
 from nornir_etcd.report.model import StepStatus
 from nornir_etcd.unknown import Maybe
 
@@ -57,11 +57,14 @@ def with_restore_outcome(progress: ClusterProgress) -> ClusterProgress:
         return progress
     # The diff of a step has the new path of each folder that it has moved: see restore.sh.
     folders = {step.host: path for step in last_steps for path in re.findall(r"(?m)^\+ (/.+)$", step.diff)}
+    retired = only_retired_data(before)
+    folders = retired or folders
     old = {}
     if restoration.manifest is not None:
         after = restoration.manifest.revision
         old = run_on_hosts(
             situation.nr, read_old_data, hosts=folders, cluster=situation.cluster, folders=folders, after=after
         )
-    notes = (loss_note(before, restoration, old), *notes_afterwards(situation.desired, before, restoration))
+    later_writes = retired_writes_note if retired else loss_note
+    notes = (later_writes(before, restoration, old), *notes_afterwards(situation.desired, before, restoration))
     return replace(progress, plan=planned._replace(notes=notes))

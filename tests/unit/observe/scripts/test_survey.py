@@ -197,6 +197,13 @@ def test_data_that_was_set_aside_shows_which_clusters_were_replaced(tree: Tree) 
     data = tree.survey().data
     assert isinstance(data, DataDirectory)
     assert (data.node_id, data.former) == (1, ((3, 3), (4, 4), (5, 5)))
+    assert [kept.cluster_id for kept in data.kept] == [3, 4]
+
+
+def test_data_that_was_set_aside_is_found_beside_an_absent_data_directory(tree: Tree) -> None:
+    folder = f"{tree.paths.data}.removed-20260102T030405Z/member"
+    tree.write(f"{folder}/wal/0.wal", wal(1, 2))
+    assert tree.survey().data == DataDirectory("absent", kept=(("20260102T030405Z", folder, 1, 2),))
 
 
 def test_the_ids_are_read_from_the_first_wal_file(tree: Tree) -> None:
