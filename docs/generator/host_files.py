@@ -96,7 +96,12 @@ def _manifests() -> list[Row]:
             BY_YOU,
         ),
         (POD.taken_out, None, "The manifest, during the seconds of a restart.", AFTER_STEP),
-        (POD.stopped, None, "The manifest, while `restore` or `recover` has stopped the member.", "when that ends"),
+        (
+            POD.stopped,
+            None,
+            "The manifest, while `restore`, `recover` or a retirement has stopped etcd.",
+            "when that ends",
+        ),
         (f"{POD.stopped}-TIME", None, not_put_back, BY_YOU),
         (POD.moving, None, "The manifest, while the member moves to a service.", "when the move ends"),
         (POD.cleared, None, "Another tool's manifest from a cleared host, for its owner and mode.", BY_YOU),
@@ -129,7 +134,7 @@ def _service() -> list[Row]:
 
 
 def _data() -> list[Row]:
-    removed = "The data of a removed or repaired member."
+    removed = "The data of a removed, repaired or retired member."
     replaced = "Data before a restore or recovery. Also removed data, if the data directory is a link or mount point."
     return [
         (POD.data, paths.DIRECTORY_MODE, "The data directory.", f"renamed {CLEARED}"),

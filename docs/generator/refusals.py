@@ -63,8 +63,9 @@ CODES: Final = {
     "Confirmations": {
         "confirm.certificates": "A CA would be signed again, or an issuer would change. Confirm with `--yes`.",
         "confirm.downtime": "etcd would be down for a while. Confirm with `--accept-downtime`.",
-        "confirm.empty": "A cluster that has backups would start empty. Confirm with `--accept-empty`.",
-        "confirm.loss": "Restored data would be missing or unusable. Follow the steps, or pass `--accept-loss`.",
+        "confirm.clients": "A cluster would be retired while clients are connected. Confirm with `--accept-clients`.",
+        "confirm.empty": "A cluster that has backups or retired data would start empty. Confirm with `--accept-empty`.",
+        "confirm.loss": "Data or a last backup would be missing. Follow the steps, or pass `--accept-loss`.",
         "confirm.no_margin": "One more failure would stop the cluster. Confirm with `--accept-no-margin`.",
         "confirm.repair": "A member would lose its data and join again. Confirm with `--yes`.",
         "confirm.runbook": "Your runbook has a question, and nobody can be asked. Confirm with `--yes`.",

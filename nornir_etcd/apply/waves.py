@@ -9,8 +9,8 @@ These invariants hold:
 - After a step has failed or was refused, all later waves are reported as skipped.
 - After a runbook has skipped a member, only the turns of the other members still run.
 - A failed start, join or restore is rolled back if that is safe. Otherwise the step's error explains why it is not.
-- A signal stops the run between two waves. But a restore or recovery that has begun to stop members, or continues an
-  unfinished one, runs to its end: the cluster does not serve in between.
+- A signal stops the run between two waves. But a restore, recovery or retirement that has begun to stop members, or
+  continues an unfinished one, runs to its end: the cluster does not serve in between.
 
 For example, a plan gives the members a, b and c a new manifest, and b does not start with it:
 
@@ -49,6 +49,7 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.observe.disks import with_stored_version
 from nornir_etcd.plan.actions import DEFRAGMENTS, Action
+from nornir_etcd.plan.corruption import corruption_evidence
 from nornir_etcd.plan.data.disks import Recovery
 from nornir_etcd.plan.data.exchange import ACTIONS_WITH_ROLLBACK, restart_waves, return_waves
 from nornir_etcd.plan.data.progress import interrupted_hosts, unfinished_replacement
@@ -278,12 +279,12 @@ def _roll_back_restore(context: ApplyContext, applied: Applied, before: ClusterO
     if reason := _lost_for_repair(context) or unreadable:
         applied.add_details(f"the old state was not put back: {reason}; {RERUN_REMEDY}", failed_index)
         return
-    was_live = cluster_state(context.cluster, before).phase == "live"
-    applied.add_details(_return_to_old_state(context, applied, observation, was_live=was_live), failed_index)
+    old_state = cluster_state(context.cluster, before)
+    applied.add_details(_return_to_old_state(context, applied, observation, old_state), failed_index)
 
 
 def _return_to_old_state(
-    context: ApplyContext, applied: Applied, observation: ClusterObservation, *, was_live: bool
+    context: ApplyContext, applied: Applied, observation: ClusterObservation, old_state: ClusterState
 ) -> str:
     """Undo a restore or recovery stage by stage, each on a new observation. Return the outcome for the operator.
 
@@ -295,8 +296,8 @@ def _return_to_old_state(
         if (replacement := unfinished_replacement(state)) and replacement.has_writes:
             return f"the old state was not put back, because clients may have written to the new data; {RERUN_REMEDY}"
         returning = return_waves(state, "the restore failed")[:1]
-        awaited = [member for member in state.members if was_live and member.has_data]
-        for wave in returning or restart_waves(state, awaited):
+        awaited = [member for member in state.members if member.name in old_state.healthy and member.has_data]
+        for wave in returning or restart_waves(state, awaited, corruption_evidence(old_state)):
             run_host_steps(context, wave, observation, applied)
             if any(step.status is StepStatus.FAILED for step in applied.steps[-len(wave) :]):
                 return f"the old state could not be put back; {RERUN_REMEDY}"

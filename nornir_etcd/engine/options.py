@@ -29,7 +29,8 @@ class Confirmations(NamedTuple):
         confirm: name of the cluster whose data may be replaced, or a function that asks for it.
         offer: a function that asks whether to point the API servers at all members before their own member restarts.
         accept_empty: allow starting an empty cluster although it has backups.
-        accept_loss: allow a restore or recovery after which a part of the data is missing or unusable.
+        accept_loss: allow a restore, recovery or retirement after which a part of the data is missing or unusable.
+        accept_clients: allow retiring a cluster to which other clients are connected.
         yes: answer the questions of a user's runbook with yes. Otherwise, `ask` gets them.
     """
 
@@ -40,6 +41,7 @@ class Confirmations(NamedTuple):
     offer: Callable[[str], bool] | None = None
     accept_empty: bool = False
     accept_loss: bool = False
+    accept_clients: bool = False
     yes: bool = False
 
     def refusal(self, consent: Consent) -> Refusal | None:
@@ -71,6 +73,7 @@ _OPTIONS = {
     "empty": "accept_empty",
     "loss": "accept_loss",
     "certificates": "repair",
+    "clients": "accept_clients",
 }
 
 
@@ -92,6 +95,9 @@ def _unconfirmed(consent: Consent, option: str) -> Refusal:
             consent.text,
             remedy=f"to start empty, pass {argument(option, '=True')}",
         )
+    if consent.kind == "clients":
+        remedy = f"{consent.remedy}; to retire the cluster anyway, pass {argument(option, '=True')}"
+        return Refusal("confirm.clients", consent.subject, consent.text, remedy=remedy)
     remedy = f"pass {argument(option, '=True')} to confirm"
     if consent.kind == "repair":
         return Refusal("confirm.repair", consent.subject, consent.text, remedy=remedy)

@@ -88,7 +88,7 @@ def _unexplained_refusals(plan: Plan, findings: list[Finding]) -> list[Refusal]:
 def _store_refusals(state: ClusterState, plan: Plan) -> Iterator[Refusal]:
     """Yield a refusal if the store could not take the backup that the plan saves."""
     for step in plan.steps:
-        if step.action is Action.SAVE_BACKUP:
+        if step.action in {Action.SAVE_BACKUP, Action.SAVE_LAST_BACKUP}:
             member = state.member(step.host)
             try:
                 check_store(member.settings, state.name, member.status.db_size if member.status else 0)

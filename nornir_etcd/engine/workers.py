@@ -29,7 +29,7 @@ from nornir_etcd.engine.inventory import EndpointInventory, clusters_in
 from nornir_etcd.engine.mistakes import check_access
 from nornir_etcd.engine.nornir_config import load_workspace
 from nornir_etcd.engine.one_cluster import run_command, unfinished_report
-from nornir_etcd.engine.options import Confirmations, FleetOptions
+from nornir_etcd.engine.options import FleetOptions
 from nornir_etcd.engine.restraint import users_code
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument, one_line
 from nornir_etcd.model.cluster import Cluster
@@ -138,12 +138,8 @@ class ProcessWorkers:
             overrides=dict(run.options.overrides or {}),
             plan=None,
             events=None,
-            confirmations=Confirmations(
-                confirmed.accept_no_margin,
-                confirmed.repair,
-                confirm=None if callable(confirmed.confirm) else confirmed.confirm,
-                accept_empty=confirmed.accept_empty,
-                yes=confirmed.yes,
+            confirmations=confirmed._replace(  # A worker cannot ask the operator.
+                ask=None, offer=None, confirm=None if callable(confirmed.confirm) else confirmed.confirm
             ),
             scrapes={name: scrapes[name] for name in names if name in scrapes},
             lock_seconds=LOCK_SECONDS,

@@ -16,7 +16,7 @@ record has the CRC-32C of all data up to it, across files.
 """
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple
 
 import crc32c
@@ -109,6 +109,7 @@ class RaftLog:
         uncommitted: the readable entries beyond `commit`. A leader may have acknowledged them.
         complete: whether these files have every entry that the database lacks. If not, an older file is needed too.
         damage: the reason why the log cannot be replayed; empty if it can.
+        keys_written: like `written`, but only for requests that may change a key; 0 if the database has them all.
     """
 
     node_id: int
@@ -120,6 +121,7 @@ class RaftLog:
     uncommitted: tuple[RaftEntry, ...]
     complete: bool
     damage: str = ""
+    keys_written: int = field(default=0, compare=False)
 
     @property
     def rank(self) -> tuple[int, int]:
@@ -171,7 +173,9 @@ def read_raft_log(files: Sequence[bytes], applied: tuple[int, int] = (0, 0)) -> 
     written = max([snapshot_index, *(entry.index for entry, write in entries if write and entry.index <= commit)])
     uncommitted = tuple(RaftEntry(entry.index, entry.term, write) for entry, write in entries if entry.index > commit)
     complete = 0 < first_index <= max(applied[1], snapshot_index) + 1
-    return RaftLog(node_id, cluster_id, *last, commit, written, uncommitted, complete, damage)
+    changes = (entry.index for entry, write in entries if write and write.keys and entry.index <= commit)
+    keys_written = max(changes, default=0)
+    return RaftLog(node_id, cluster_id, *last, commit, written, uncommitted, complete, damage, keys_written)
 
 
 def intact_entries(file: bytes) -> Iterator[Any]:

@@ -9,26 +9,28 @@ from nornir.core import Nornir
 from nornir.core.task import Task
 
 from nornir_etcd.exceptions import RemoteError, one_line
-from nornir_etcd.model.clients import ConnectedClients, Socket
-from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.clients import ConnectedClients, Socket, client_listeners
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.unknown import Maybe, Unknown
 
 _END = r"\[?([0-9a-f.:]+)\]?(?:%\S+)?:(\d{1,5})"
-_LINE = re.compile(rf'\d+ +\d+ +{_END} +{_END}(?: +users:\(\("([ !#-~]{{1,15}})")?')
+_LINE = re.compile(rf'\d+ +\d+ +{_END} +{_END}(?: +users:\(\("([ !#-~]{{1,15}})"(?:,pid=(\d{{1,9}}))?)?')
 
 
-def observe_clients(nr: Nornir, cluster: Cluster) -> ConnectedClients:
+def observe_clients(nr: Nornir, state: ClusterState) -> ConnectedClients:
     """Return the connections to the client ports of a cluster. This takes one round trip to each host."""
-    sockets = run_on_hosts(nr, _read_sockets, hosts=[member.name for member in cluster.members], cluster=cluster)
+    sockets = run_on_hosts(nr, _read_sockets, hosts=[member.name for member in state.members], state=state)
     peers = {end.peer_address for ends in sockets.values() if not isinstance(ends, Unknown) for end in ends}
     return ConnectedClients(sockets, frozenset(filter(_is_own_address, peers)))
 
 
-def _read_sockets(task: Task, cluster: Cluster) -> Maybe[tuple[Socket, ...]]:
-    member = cluster.member(task.host.name)
-    script = f"ss -Htnp state established '( sport = :{member.client_port} or dport = :{member.client_port} )'"
+def _read_sockets(task: Task, state: ClusterState) -> Maybe[tuple[Socket, ...]]:
+    member = state.member(task.host.name)
+    ports = sorted({port for server in state.members for _, port in client_listeners(server)})
+    either_end = " or ".join(f"sport = :{port} or dport = :{port}" for port in ports)
+    script = f"ss -Htnp state established '( {either_end} )'"
     deadline = member.settings.etcd_host_timeout
     try:
         answer = run_script(task.host, task.nornir.config, script, deadline=deadline, purpose="list etcd's clients")
@@ -41,9 +43,11 @@ def parse_sockets(text: str) -> tuple[Socket, ...]:
     """Parse the output of `ss -Htnp state established`. Other lines are skipped."""
     sockets = []
     for fields in filter(None, map(_LINE.match, text.splitlines())):
-        address, port, peer, peer_port, process = fields.groups("")
+        address, port, peer, peer_port, process, pid = fields.groups("")
         with suppress(ValueError):
-            sockets.append(Socket(_unmapped(address), int(port), _unmapped(peer), int(peer_port), process))
+            sockets.append(
+                Socket(_unmapped(address), int(port), _unmapped(peer), int(peer_port), process, int(pid or 0))
+            )
     return tuple(sockets)
 
 

@@ -91,6 +91,7 @@ class Action(StrEnum):
     ISSUE_CERTIFICATE = "issue-certificate", "controller", "none"
     ISSUE_APISERVER = "issue-apiserver", "controller", "none"
     SAVE_BACKUP = "save-backup", "controller", "none", "only copies"
+    SAVE_LAST_BACKUP = "save-last-backup", "controller", "none", "only copies"
     PULL_IMAGE = "pull-image", "image", "none"
     PLACE_FILES = "place-files", "files", "none"
     PREPARE_MEMBER = "prepare-member", "files", "none"

@@ -1,7 +1,11 @@
 """Plans the end of a cluster whose members are all `absent`.
 
-All members stop together, so no quorum is needed at any point, and the same command continues an interrupted run. The
-data stays on the hosts under another name.
+The members stop, their last backup is saved (`plan.data.last_backup`), and only then are the hosts cleared. The data
+stays on the hosts under another name.
+
+If the backup fails, the members start again. A run that was killed may have left them stopped. The same command then
+starts them and begins again, because only a running cluster shows which member may send the backup. Once too few
+members are left for a quorum, it only clears the remaining hosts.
 
 Until the cluster is retired, it is still verified and backed up, and other changes are refused.
 """
@@ -11,7 +15,6 @@ from typing import NamedTuple
 
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.apiserver import ApiServer
-from nornir_etcd.model.clients import ConnectedClients
 from nornir_etcd.model.cluster import quorum
 from nornir_etcd.model.observation import Disk
 from nornir_etcd.model.refusal import Refusal
@@ -20,13 +23,16 @@ from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan import guards, live
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.reliance import apiserver_on, endpoint_lists
-from nornir_etcd.plan.certificates.clients import client_notes
-from nornir_etcd.plan.data.backup import snapshot_sender
+from nornir_etcd.plan.clients import OtherClients
+from nornir_etcd.plan.corruption import corruption_evidence
+from nornir_etcd.plan.data.exchange import restart_waves
+from nornir_etcd.plan.data.last_backup import last_backup_waves
+from nornir_etcd.plan.data.progress import may_run, replaced_tokens
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.members.absence import has_remains, is_running
 from nornir_etcd.plan.members.data_directory import MOVE_AWAY, describe_contents
 from nornir_etcd.plan.members.planner import Removal
-from nornir_etcd.plan.step import Consent, Plan, Step, steps
+from nornir_etcd.plan.step import Consent, Plan, Step, Waves, steps
 from nornir_etcd.unknown import Maybe, Unknown
 
 
@@ -37,7 +43,7 @@ class LeasedApiServers(NamedTuple):
 
 
 def plan_retirement(desired: DesiredState, state: ClusterState, _store: StoreContent) -> Plan:
-    """Plan a last backup, and then to clear all hosts."""
+    """Plan to stop all members, to save their last backup, and to clear all hosts."""
     if refusals := tuple(_unclear_hosts(desired, state)):
         return Plan(refusals=refusals, final=True)
     remaining = list(filter(has_remains, state.members))
@@ -47,16 +53,75 @@ def plan_retirement(desired: DesiredState, state: ClusterState, _store: StoreCon
     stopped = {member.name for member in state.members if not member.has_definition and not is_running(member)}
     excused = {*stopped, state.name} if stopped else set()
     foreign = (refusal for refusal in guards.unknown_start(desired, state) if refusal.host not in excused)
-    if refusals := (*foreign, *_users(desired, state), *_unclear_members(state)):
+    restart = _restart_waves(state)
+    silent = () if restart else _silent_cluster(state)
+    if refusals := (*foreign, *_users(desired, state), *_unclear_members(state), *silent):
         return Plan(refusals=refusals, final=True)
-    sender = snapshot_sender(state, desired.scope) if state.phase == "live" else ""
-    backup = ((Step(sender, Action.SAVE_BACKUP, "the cluster's last backup"),),) if sender else ()
-    clearing = steps(remaining, Action.RETIRE_MEMBER, "all members are absent: the cluster ends")
-    saved = "after a last backup" if sender else "without a last backup, because no quorum answers"
+    backup = last_backup_waves(state)
+    saved = "with a last backup" if backup or restart else _without_backup(state)
     text = f"all members stop for good, {saved}; their data is renamed, and their certificates are removed"
-    clients = tuple(client_notes(desired.find(ConnectedClients), state, ()))
-    kept = "its backups, the files on this machine, and the renamed data on the hosts stay until you delete them"
-    return Plan((*backup, clearing), notes=(*clients, kept), consents=(Consent("restore", state.name, text, clients),))
+    consents: tuple[Consent, ...] = (Consent("restore", state.name, text),)
+    notes: tuple[str, ...] = (
+        "its backups, the files on this machine, and the renamed data on the hosts stay until you delete them",
+    )
+    if problem := desired.get(OtherClients, default=OtherClients()).problem:
+        consents = (Consent("clients", state.name, problem, remedy="stop them, or give them another etcd"), *consents)
+        notes = (problem, *notes)
+    if not backup and not restart and _may_serve(state):
+        remedy = "`nornir-etcd verify` shows what to repair"
+        consents = (Consent("loss", state.name, f"it would be retired {saved}", remedy=remedy), *consents)
+    clearing = steps(remaining, Action.RETIRE_MEMBER, "all members are absent: the cluster ends")
+    if restart:
+        note = "the members were stopped, maybe without a last backup: they start again, and are then retired"
+        stopping = steps(remaining, Action.STOP_MEMBER, "so that no write can follow the last backup")
+        saving = (Step(_newest_stopped(state), Action.SAVE_LAST_BACKUP, "the cluster's last backup"),)
+        waves = (*restart, stopping, saving, clearing)
+        return Plan(waves, notes=(note, *notes), consents=consents, again=True, horizon=len(restart))
+    return Plan((*backup, clearing), notes=notes, consents=consents)
+
+
+def _without_backup(state: ClusterState) -> str:
+    if state.phase == "live":
+        return "without a last backup, because no member that answers has sound data"
+    if any(member.is_stopped for member in state.members):
+        return "without another backup, because too few members are left for a quorum"
+    return "without a last backup, because no quorum answers"
+
+
+def _may_serve(state: ClusterState) -> bool:
+    """Whether the cluster serves, or has enough members to serve again: they may be starting, or electing a leader."""
+    startable = sum(member.has_data and may_run(member) for member in state.members)
+    return state.phase == "live" or startable >= state.cluster.quorum
+
+
+def can_restart(state: ClusterState) -> bool:
+    """Whether an interrupted run has ended the quorum, and starting the stopped members may bring it back."""
+    if state.phase == "live" or any(map(replaced_tokens, state.members)):
+        return False
+    startable = [member for member in state.members if member.has_data and (member.is_stopped or may_run(member))]
+    return any(member.is_stopped for member in startable) and len(startable) >= state.cluster.quorum
+
+
+def _restart_waves(state: ClusterState) -> Waves:
+    """Return the waves that start the members which an interrupted run has stopped; none unless `can_restart`.
+
+    One member's answer proves the quorum. Others may be damaged, so only one is awaited.
+    """
+    if not can_restart(state):
+        return ()
+    return restart_waves(state, state.on({_newest_stopped(state)}), corruption_evidence(state))
+
+
+def _newest_stopped(state: ClusterState) -> str:
+    """Return the host of the stopped member that is most likely to start: it has sound data, and the newest log."""
+    corrupt = corruption_evidence(state)
+
+    def fitness(host: str) -> tuple[bool, bool, tuple[int, int]]:
+        disk = state.observation.disks.get(host)
+        is_readable = isinstance(disk, Disk) and not disk.log.damage
+        return host not in corrupt, is_readable, disk.log.rank if isinstance(disk, Disk) else (0, 0)
+
+    return max((member.name for member in state.members if member.is_stopped and member.has_data), key=fitness)
 
 
 def _unclear_hosts(desired: DesiredState, state: ClusterState) -> Iterator[Refusal]:
@@ -95,7 +160,7 @@ def _users(desired: DesiredState, state: ClusterState) -> Iterator[Refusal]:
 
 
 def _unclear_members(state: ClusterState) -> Iterator[Refusal]:
-    """Yield a refusal if the hosts may not be exactly this cluster, or if it may serve without our seeing that."""
+    """Yield a refusal if the hosts may not be exactly this cluster."""
     ids = [
         data.cluster_id for member in state.members if member.has_data and not isinstance(data := member.data, Unknown)
     ]
@@ -113,8 +178,13 @@ def _unclear_members(state: ClusterState) -> Iterator[Refusal]:
         if entry.id not in known and (entry.runs or is_minority):
             problem = f"member {entry.label} ({', '.join(entry.peer_urls)}) is not in the inventory, and would stay"
             yield Refusal("member.unlisted", state.name, problem, remedy="add its host, with `etcd_member: absent`")
+
+
+def _silent_cluster(state: ClusterState) -> Iterator[Refusal]:
+    """Yield a refusal if the cluster may serve without our seeing that."""
     silent = silent_hosts(state)
-    if state.phase != "live" and 2 * len(silent) > len(ids) and any(_may_have_quorum(state, host) for host in silent):
+    is_majority = 2 * len(silent) > sum(member.has_data for member in state.members)
+    if state.phase != "live" and is_majority and any(_may_have_quorum(state, host) for host in silent):
         problem = f"etcd runs on {', '.join(silent)} and does not answer, so it cannot be backed up"
         remedy = "`nornir-etcd verify` shows why; if it cannot be repaired, stop etcd there by hand"
         yield Refusal("etcd.unreachable", state.name, problem, remedy=remedy)

@@ -45,15 +45,16 @@ class Consent(NamedTuple):
     Attributes:
         kind: the risk. With "no-margin", one more failure during the change would stop the cluster. With "repair", a
             member loses its data. With "restore", the cluster gets older data, or ends. With "empty", a cluster that
-            has backups starts without data. With "loss", a part of the restored data would be missing or unusable.
-            With "certificates", a repair of certificates affects clients.
+            has backups starts without data. With "loss", a part of the restored data would be missing or unusable,
+            or a cluster ends without a last backup. With "certificates", a repair of certificates affects clients.
+            With "clients", a cluster ends although it has clients.
         subject: the name of the affected cluster or host.
         text: a sentence that says what will happen.
         warnings: lines to show with the question of a restore, because the plan's notes only appear after the run.
         remedy: the steps that avoid a loss.
     """
 
-    kind: Literal["no-margin", "repair", "restore", "empty", "loss", "certificates"]
+    kind: Literal["no-margin", "repair", "restore", "empty", "loss", "certificates", "clients"]
     subject: str
     text: str
     warnings: tuple[str, ...] = ()

@@ -123,6 +123,8 @@ def _main_phrases(work: _ClusterSteps) -> list[tuple[SummaryPhrase, int]]:
     """
     if any(step.action in (*_RESTORES, *_EXCHANGES, Action.REBUILD_DATA) for step in work.cluster.plan):
         changes = [*_restore_phrases(work), *_task_phrases(work)]
+    elif work.steps_with(Action.RETIRE_MEMBER):  # A continued retirement has first started the members again.
+        changes = list(_other_phrases(work))
     elif work.steps_with(Action.RETURN_DATA, Action.PUT_BACK) and not work.cluster.stopped:
         changes = [(_cluster_phrase("return", "returned", "to the data from before the restore"), 1)]
     else:

@@ -40,6 +40,8 @@ def members_apply(
     plan: ReviewedPlan = None,
     accept_downtime: AcceptDowntime = False,
     accept_no_margin: AcceptNoMargin = False,
+    accept_clients: Annotated[bool, Option("Retire a cluster although other clients are connected to it.")] = False,
+    accept_loss: Annotated[bool, Option("Retire a cluster whose members run, but cannot send a last backup.")] = False,
     repair: Annotated[
         bool,
         Option(
@@ -78,6 +80,7 @@ def members_apply(
     they have caught up. A learner that does not start is removed again. API servers on the hosts get the new endpoints
     before a member that they use is removed. To continue an interrupted run, run the same command again.
 
-    If all members are absent, retires the cluster after a last backup. That needs the cluster's name as confirmation.
+    If all members are absent, retires the cluster, and saves a last backup that has every acknowledged write. That
+    needs the cluster's name as confirmation, and is refused while other clients are connected.
     """
     return run(members_apply, locals())

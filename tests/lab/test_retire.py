@@ -27,6 +27,7 @@ pytestmark = pytest.mark.lab
 CONFIRM = ("--confirm", "example")
 ABSENT = ("--set", "etcd_member=absent")
 RETIRE = ["retire-member"] * 3
+ALL_STEPS = [*["stop-member"] * 3, "save-last-backup", *RETIRE]
 
 
 @pytest.fixture
@@ -61,7 +62,7 @@ def test_a_retired_cluster_leaves_its_data_and_no_key_and_can_be_restored(worksp
     assert refusal(workspace, *CONFIRM, "--hosts", "node-1") == "selection.partial"
     before = files(workspace.directory)
 
-    assert actions(apply(workspace, *CONFIRM)) == ["save-backup", *RETIRE]
+    assert actions(apply(workspace, *CONFIRM)) == ALL_STEPS
     assert before < files(workspace.directory)
     for node in lab.nodes:
         assert lab.run(node.name, "find /etc/kubernetes -not -type d").stdout == "/etc/kubernetes/pki/ca.pem\n"
@@ -71,11 +72,22 @@ def test_a_retired_cluster_leaves_its_data_and_no_key_and_can_be_restored(worksp
     for words in (("verify",), ("nightly",), ("deploy",), ("members", "apply"), ("certs",), ("backup", "create")):
         run = succeed(workspace, *words)
         assert (run.cluster["is_retired"], run.cluster["plan"]) == (True, []), words
+        assert run.cluster["notes"] == [Mentions("retired data", "/var/lib/etcd.removed-", "node-3")], words
     assert files(workspace.directory) == after
     assert workspace.run("restore", *CONFIRM).code == 3
 
     want(workspace, 1, 2, 3)
-    succeed(workspace, "restore", *CONFIRM)
+    retired_data = Mentions("retired data", "/var/lib/etcd.removed-")
+    assert workspace.verify(code=1).out == retired_data
+    assert workspace.deploy(code=3).out == retired_data
+    without_backups = ("--set", "etcd_backup_store=elsewhere")
+    assert workspace.deploy(*without_backups, code=3).cluster["refusals"] == [retired_data]
+    assert workspace.verify(*without_backups, code=1).out == Mentions("restore --file")
+    assert succeed(workspace, "restore", "--dry-run").out == retired_data
+    notes = succeed(workspace, "restore", *CONFIRM).cluster["notes"]
+    assert retired_data in notes
+    assert Mentions("no later writes") in notes
+    assert retired_data in workspace.verify().cluster["notes"]
     assert lab.run("node-2", f"{ETCDCTL} get /last --print-value-only").stdout == "word\n"
 
 
@@ -94,7 +106,7 @@ def test_it_is_refused_while_an_api_server_or_another_member_needs_the_cluster(w
     lab.run("node-1", f"{ETCDCTL} put --lease={lease} /other/prefix/masterleases/192.0.2.7 x")
     assert apply(workspace, *CONFIRM, code=3).cluster["refusals"] == [Mentions("an API server at 192.0.2.7")]
     lab.run("node-1", f"{ETCDCTL} lease revoke {lease}")
-    assert actions(succeed(workspace, "members", "plan"), "planned") == ["save-backup", *RETIRE]
+    assert actions(succeed(workspace, "members", "plan"), "planned") == ALL_STEPS
 
 
 def test_a_clone_finishes_a_retirement_that_has_lost_its_quorum(workspace: Workspace) -> None:
@@ -110,7 +122,7 @@ def test_a_clone_finishes_a_retirement_that_has_lost_its_quorum(workspace: Works
 
 def test_services_are_retired(systemd_lab: Lab, tmp_path: Path) -> None:
     workspace = services(systemd_lab, tmp_path)
-    assert actions(apply(workspace, *CONFIRM, *ABSENT)) == ["save-backup", *RETIRE]
+    assert actions(apply(workspace, *CONFIRM, *ABSENT)) == ALL_STEPS
     assert systemd_lab.run("node-1", "systemctl is-active etcd", check=False).stdout == "inactive\n"
     assert systemd_lab.run("node-1", "find /etc/systemd -name 'etcd.service*'").stdout == ""
     assert workspace.verify(*ABSENT).cluster["is_retired"]
@@ -119,8 +131,9 @@ def test_services_are_retired(systemd_lab: Lab, tmp_path: Path) -> None:
 def test_an_adopted_cluster_is_retired_and_its_files_are_kept(fresh_lab: Lab, tmp_path: Path) -> None:
     workspace = adopted(fresh_lab, "kubeadm", tmp_path)
     vary_group(workspace, etcd_member="absent")
-    assert actions(apply(workspace, "--confirm", "etcd")) == ["save-backup", *RETIRE]
+    assert actions(apply(workspace, "--confirm", "etcd")) == ALL_STEPS
     assert fresh_lab.run("node-1", "ls /etc/kubernetes/etcd.yaml.former /etc/kubernetes/pki/etcd.removed-*/server.key")
+    assert fresh_lab.run("node-1", "ls /etc/kubernetes | grep etcd").stdout == "etcd.yaml.cleared\netcd.yaml.former\n"
     assert set(workspace.containers().values()) == {""}
     assert succeed(workspace, "nightly").cluster["is_retired"]
     assert actions(apply(workspace)) == []

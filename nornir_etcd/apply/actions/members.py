@@ -6,6 +6,7 @@ from nornir_etcd.apply.actions.certificates import place_member_files, prepare_m
 from nornir_etcd.apply.actions.deployment import start_member
 from nornir_etcd.apply.actions.work import StepWork, carries_out
 from nornir_etcd.apply.data import restore
+from nornir_etcd.apply.data.last_backup import save_last_backup
 from nornir_etcd.apply.members import change
 from nornir_etcd.apply.members.clear import clear_member
 from nornir_etcd.apply.members.keep_urls import keep_listed_urls
@@ -99,6 +100,20 @@ def _clear_member(task: Task, work: StepWork) -> Result:
     """Delete a removed member's definition and certificates. Rename its data directory, or delete it with `purge`."""
     purge = work.desired.get(Removal, default=Removal()).purge
     return clear_member(task, work.cluster, work.observation, certificates=True, purge=purge)
+
+
+@carries_out(
+    Action.SAVE_LAST_BACKUP,
+    needs="all members are stopped, and the store can be written",
+    proof="the members' raft logs have no acknowledged write that the database lacks; the store has the whole backup",
+    undo="start all members again, on their data",
+)
+def _save_last_backup(task: Task, work: StepWork) -> Result:
+    """Save the last backup of a cluster that ends, from the database of a stopped member."""
+    saved = save_last_backup(task, cluster_state(work.cluster, work.observation), work.hosts, work.report_progress)
+    work.outcome.notes = saved.result.lines
+    work.outcome.backup = saved.result.report
+    return saved
 
 
 @carries_out(

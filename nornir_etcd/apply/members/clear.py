@@ -114,17 +114,21 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
         stamp=time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()),
         kept=unneeded_pki_files(member) if certificates and paths.foreign else (),
         client_files=_unused_client_files(member, cluster) if certificates else (),
-        formers=(paths.former, paths.other.former) if cluster.is_retiring and not paths.foreign else (),
+        formers=(paths.former, paths.other.former, paths.stopped) if cluster.is_retiring and not paths.foreign else (),
     )
     if not is_dry_run:
         if paths.foreign and member.definition is not None:
             write_to_host(
                 task, [WriteFile(paths.former, member.definition.encode(), MANIFEST_MODE), _copy_manifest_script(paths)]
             )
+        elif paths.foreign and member.is_stopped:
+            write_to_host(task, [_copy_manifest_script(paths)])
         stop_other_mode(task, member)
         if isinstance(deploy_mode, ChangeableMode) and (stop := deploy_mode.stop()):
             control_member(task, member, stop, "remove etcd from the host")
-    diff = _run_removal(task, stop_script(paths, dry_run=is_dry_run), PUSH_DEADLINE_SECONDS)
+    diff = _run_removal(
+        task, stop_script(paths, dry_run=is_dry_run, is_retired=cluster.is_retiring), PUSH_DEADLINE_SECONDS
+    )
     if not is_dry_run:
         _require_stop(task, member)
     stopped = member.deploy_mode.runtime.await_stop(0)
@@ -139,8 +143,11 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
 def _copy_manifest_script(paths: Layout) -> RunScript:
     """Return the script that copies the manifest with its owner and mode, or as a symlink, for a later rejoin."""
     functions = load_scripts(*PLACING, work="clear")
-    call = shell_call("duplicate", paths.definition, paths.cleared)
-    return RunScript(f"{functions}\n[ ! -e {quote(paths.definition)} ] || {call}")
+    copies = (
+        f"[ ! -e {quote(path)} ] && [ ! -L {quote(path)} ] || {shell_call('duplicate', path, paths.cleared)}"
+        for path in (paths.stopped, paths.definition)
+    )
+    return RunScript("\n".join((functions, *copies)))
 
 
 def _removable_files(member: MemberState) -> tuple[str, ...]:
@@ -202,16 +209,19 @@ def _require_stop(task: Task, member: Member) -> None:
         )
 
 
-def stop_script(paths: Layout, *, dry_run: bool) -> str:
+def stop_script(paths: Layout, *, dry_run: bool, is_retired: bool = False) -> str:
     """Return the script that removes the manifests, so that the kubelet stops the Pod.
 
     Args:
         paths: file paths on the host.
         dry_run: only report.
+        is_retired: whether the cluster ends, so that the definition of a stopped member is never put back.
     """
     removed = [paths.definition] if paths.foreign else [paths.definition, paths.former]
     if paths.deploy_mode.is_run_by_kubelet:  # An unfinished restart would put this manifest back.
         removed.insert(0, paths.taken_out)
+    if is_retired:
+        removed += [paths.stopped] if paths.foreign else [paths.stopped, paths.other.stopped]
     return "\n".join([_script_functions(dry_run=dry_run), *(shell_call("remove", path) for path in removed)])
 
 

@@ -37,8 +37,8 @@ from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.certificates import ApiServers, plan_apiserver_rotation
 from nornir_etcd.plan.certificates.choice import describe_next_ca
-from nornir_etcd.plan.certificates.clients import client_notes
 from nornir_etcd.plan.certificates.installed import how_to_get_ca
+from nornir_etcd.plan.clients import client_notes
 from nornir_etcd.plan.quorum import HEALTHY_FIRST, runtime_refusal
 from nornir_etcd.plan.step import Plan, Step
 

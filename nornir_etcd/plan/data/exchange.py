@@ -4,7 +4,7 @@ Both are the last resort, so they must work whatever another command has left un
 have the cluster's data, even on a host that is being removed, and each member keeps the deploy mode that it has.
 """
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -28,8 +28,9 @@ ACTIONS_WITH_ROLLBACK = (
     Action.REPLACE_DATA,
     Action.START_RESTORED_MEMBER,
     Action.COMPARE_DATA,
+    Action.SAVE_LAST_BACKUP,
 )
-"""The actions whose failure rolls a restore or recovery back to the previous state."""
+"""The actions whose failure rolls a restore, a recovery or a retirement back to the previous state."""
 
 
 class UnmovedHosts(NamedTuple):
@@ -124,19 +125,25 @@ def return_waves(state: ClusterState, reason: str) -> Waves:
     return tuple(filter(None, waves))
 
 
-def restart_waves(state: ClusterState, awaited: Sequence[MemberState]) -> Waves:
+def restart_waves(state: ClusterState, awaited: Sequence[MemberState], corrupt: Collection[str] = ()) -> Waves:
     """Return the waves that start what was stopped, once every host has its old data, and wait for `awaited`.
 
     A host stays stopped if an earlier recovery has replaced its cluster. `recover` lets it join.
+
+    The `corrupt` hosts start last, if the others can have a quorum without them. Otherwise a member with the right data
+    could compare itself with one of them, and fail etcd's initial corruption check.
     """
     is_forecast = any(member.has_replacing_data for member in state.members)
     current = [host for host in readable_hosts(state) if is_forecast or not host.replaced_cluster]
     stopped = list(filter(progress.has_stopped, current))
+    sound = [host for host in state.members if host.has_data and host.name not in corrupt]
+    last = [host for host in stopped if host.name in corrupt and len(sound) >= state.cluster.quorum]
+    reason = "to start what was stopped, on the old data"
+    starting = [host for host in awaited if host.is_stopped and host not in last]
     waves = (
-        steps(stopped, Action.PUT_BACK, "to start what was stopped, on the old data"),
-        steps(
-            [host for host in awaited if host.is_stopped], Action.AWAIT_MEMBER, "to check that the member runs again"
-        ),
+        steps([host for host in stopped if host not in last], Action.PUT_BACK, reason),
+        steps(starting, Action.AWAIT_MEMBER, "to check that the member runs again"),
+        steps(last, Action.PUT_BACK, reason),
     )
     return tuple(filter(None, waves))
 

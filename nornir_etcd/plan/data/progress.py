@@ -144,6 +144,11 @@ def replacement_work(state: ClusterState, replacement: Replacement) -> Unfinishe
     where = f"on {', '.join(replacement.hosts)}"
     abort = "`nornir-etcd restore --abort`, which starts the old members on their old data"
     restore = Unfinished("restore", f"a restore is unfinished {where}", finish_with("restore"), "", members, members)
+    if state.cluster.is_retiring and not replacement.token:
+        back = f"to keep the cluster, set etcd_member to present, and run {abort}"
+        problem = f"the retirement is unfinished {where}"
+        forward = finish_with("members apply")
+        return restore._replace(problem=problem, forward=forward, back=back if has_quorum_of_old_data(state) else "")
     if replacement.is_restore and replacement.is_irreversible:
         return restore._replace(problem=f"{restore.problem}, and the restored cluster may have acknowledged writes")
     if replacement.is_restore and not replacement.is_called_off:

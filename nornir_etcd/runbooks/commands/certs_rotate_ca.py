@@ -41,7 +41,7 @@ def read_clients_if_rotating(situation: Situation) -> Situation:
     """Add `ConnectedClients` to the inputs if the rotation may pause for them."""
     if situation.content.trust.phase == "settled" or situation.desired.get(RotationOptions).is_confirmed:
         return situation
-    return situation.with_inputs(observe_clients(situation.nr, situation.cluster))
+    return situation.with_inputs(observe_clients(situation.nr, situation.state))
 
 
 def remember_rotation(situation: Situation) -> Situation:

@@ -63,7 +63,7 @@ def retirement(stage: Stage) -> Job:
         want(stage)
         succeed(stage, "deploy")
 
-    return Job(program("members apply --confirm example"), is_done, revive=revive)
+    return Job(program("members apply --confirm example --accept-clients"), is_done, revive=revive)
 
 
 def dead_host(stage: Stage) -> Job:

@@ -16,7 +16,7 @@ from nornir_etcd.pki.certificate import fingerprints, load_certificate, split_ce
 from nornir_etcd.pki.chain import may_sign_a_ca
 from nornir_etcd.pki.store_content import Pair
 from nornir_etcd.plan.certificates.ca_rotation import RotationOptions
-from nornir_etcd.plan.certificates.clients import client_notes
+from nornir_etcd.plan.clients import client_notes
 from nornir_etcd.unknown import Unknown
 from tests.mentions import Mentions
 from tests.unit.builders import NOW, World, authority, deployed, empty_store, intermediates
