@@ -261,6 +261,10 @@ class Work:
         yield from self.set_data_aside()
         self.host.node.placed = None
 
+    def retire_member(self):
+        self.host.remove(self.paths.stopped)
+        yield from self.clear_member()
+
     # Restores and recoveries.
 
     @property

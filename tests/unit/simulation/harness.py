@@ -386,10 +386,10 @@ class Harness:
     def advance_stamp(self):
         self.stamp += timedelta(seconds=1)
 
-    def save_backup(self, name, **agreement):
+    def save_backup(self, name, stopped=None, **agreement):
         """Save a backup of a host's member in the workspace's store, and return its manifest."""
         self.advance_stamp()
-        process = self.site.hosts[name].process
+        process = stopped or self.site.hosts[name].process
         raft = process.data.raft
         members = [
             BackedUpMember(name=info.name, id=hexadecimal(info.id), peer_urls=info.peer_urls, client_urls=())

@@ -16,6 +16,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from functools import partial, wraps
 from pathlib import Path
+from types import SimpleNamespace
 from unittest.mock import patch
 
 import grpc
@@ -26,6 +27,7 @@ from nornir_etcd.apply.actions import FIRST_PARTS, FUNCTIONS
 from nornir_etcd.apply.certificates import issue
 from nornir_etcd.apply.data import apiserver_keys, backup
 from nornir_etcd.apply.data.agreement import agreement_of
+from nornir_etcd.apply.data.last_backup import save_last_backup
 from nornir_etcd.apply.deployment.await_member import container_log
 from nornir_etcd.apply.kubeadm_config import observe_kubeadm_config
 from nornir_etcd.apply.locks import etcd as etcd_lock
@@ -47,6 +49,7 @@ from nornir_etcd.model.history import HISTORY_FILE
 from nornir_etcd.model.rows import ScriptRows
 from nornir_etcd.observe import (
     apiserver,
+    clients,
     cluster,
     compaction,
     containers,
@@ -306,8 +309,10 @@ class StandIns:
             gate._read_metrics: lambda task, **_: self.site.metrics(self.site.hosts[task.host.name]),
             apiserver.query_readiness_on_host: lambda *_: (bool(self.site.serving()), "/readyz"),
             apiserver.is_compacted_by_clients: lambda *_: True,
+            apiserver.observe_leased_apiservers: lambda *_: (),
             apiserver_keys.read_key_files: lambda *_, **__: NOT_SIMULATED,
             backup._save: self._save_backup,
+            clients._read_sockets: lambda *_, **__: (),
             compaction.with_compact_revisions: lambda _, state: state.observation,
             container_log: lambda task, **_: Result(task.host, result=[]),
             containers._check_registry: lambda *_, **__: True,
@@ -327,6 +332,7 @@ class StandIns:
             restore_target.read_restore_target: lambda *_, **__: NOT_SIMULATED,
             run_test_restore: _pass_test_restore,
             running.observe_running_change: lambda *_: None,
+            save_last_backup: self._save_last_backup,
             snapshots.digest_snapshot: lambda task, **_: self._digest(task.host.name),
             stuck.observe_processes: lambda *_: {},
             try_starts: lambda _, starts: {start.member.name: TrialResult() for start in starts},
@@ -370,6 +376,14 @@ class StandIns:
     def _digest(self, name):
         self.harness.snapshots.append(name)
         return _Digest(self.site.hosts[name].process.data.flaw)
+
+    def _save_last_backup(self, task, before, *_):
+        assert not self.site.serving(), "a write may follow the last backup"
+        sender = before.member(task.host.name)
+        stopped = SimpleNamespace(data=self.site.hosts[sender.name].data, release=sender.status.version)
+        stopped.text = sender.definition
+        manifest = self.harness.save_backup(sender.name, stopped)
+        return Result(task.host, changed=True, result=backup.SavedBackup(manifest, "backups"))
 
     # Connections.
 
