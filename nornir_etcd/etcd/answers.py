@@ -120,7 +120,7 @@ class Scrape(NamedTuple):
     singles: dict[str, float]  # The metrics that have a single value, by name.
     at: float = 0.0  # The time of the scrape in seconds since the epoch, by the controller's clock.
     connected: Maybe[frozenset[int]] = NOT_READ  # The IDs of the peers that the member is connected to.
-    gauges: dict[str, int] = {}  # noqa: RUF012 - never changed; watchers and memory, by name
+    gauges: dict[str, int] = {}  # noqa: RUF012 - never changed; watchers, memory and writes, by name
 
 
 class Metrics(NamedTuple):

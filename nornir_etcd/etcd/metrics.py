@@ -32,6 +32,9 @@ WATCHERS = "etcd_debugging_mvcc_watcher_total"
 SLOW_WATCHERS = "etcd_debugging_mvcc_slow_watcher_total"
 WATCH_STREAMS = "etcd_debugging_mvcc_watch_stream_total"
 MEMORY = "process_resident_memory_bytes"
+HEAP = "go_memstats_heap_inuse_bytes"
+PUTS = "etcd_mvcc_put_total"
+PUT_BYTES = "etcd_debugging_mvcc_total_put_size_in_bytes"
 CLUSTER_VERSION = "etcd_cluster_version"
 SERVER_ID = "etcd_server_id"
 
@@ -48,6 +51,13 @@ COMMIT_INTERVAL_SECONDS = 0.1
 """Seconds between two commits of a member that gets writes (--backend-batch-interval)."""
 MIN_ROUND_TRIPS = 3
 """Minimum number of round trips to a peer for a median. The first round trip includes a TLS handshake."""
+MIN_RELIABLE_PROBES = 17
+"""The number of probes from which one stall cannot decide their median. A member has that many after four minutes.
+
+Members that start together may listen for many seconds before they answer, because each waits for the others' hashes.
+etcd records a moving average, which falls to 37 % in 30 s. So each of its 2 probers has at most 4 values above 100 ms
+after a stall of up to 30 s.
+"""
 MAX_LINES = 10_000
 """Maximum number of relevant lines in /metrics. A histogram has about 20, and there is a histogram for each peer."""
 MAX_LINE_CHARACTERS = 1024
@@ -56,7 +66,7 @@ MAX_LINE_CHARACTERS = 1024
 _HISTOGRAMS = (WAL_FSYNC, BACKEND_COMMIT, ROUND_TRIP)
 _SINGLES = (LEADER_CHANGES, STARTED_AT, QUOTA, COMPACTED_AT, COMPACTIONS, f"{WAL_FSYNC}_sum", f"{BACKEND_COMMIT}_sum")
 _RELEVANT = (*(f"{name}_bucket" for name in _HISTOGRAMS), *_SINGLES)
-_GAUGES = (WATCHERS, SLOW_WATCHERS, WATCH_STREAMS, MEMORY)
+_GAUGES = (WATCHERS, SLOW_WATCHERS, WATCH_STREAMS, MEMORY, HEAP, PUTS, PUT_BYTES)
 _MEMBER_ID = r"[0-9a-f]{1,16}"
 _MINOR_VERSION = r"[0-9]{1,5}\.[0-9]{1,5}"
 MAX_VALUE = 2.0**63
@@ -85,7 +95,7 @@ def connected_peers(body: bytes) -> Maybe[frozenset[int]]:
 
 
 def _gauges(body: bytes) -> dict[str, int]:
-    """Return the gauges for watchers and memory. No check needs them, so an impossible value such as -1 is skipped."""
+    """Return the gauges for watchers, memory and writes. They are optional, so an impossible value is skipped."""
     values = {sample.name: sample.value for sample in optional_samples(body, _GAUGES) if not sample.labels}
     return {name: int(value) for name, value in values.items() if 0 <= value <= MAX_VALUE}
 

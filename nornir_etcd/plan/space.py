@@ -48,8 +48,21 @@ def _limit(member: MemberState, percent: int) -> float:
 
 def full_limit(member: MemberState) -> float:
     """Return the size in bytes at which a database is full. Under a small quota, it leaves room for one request."""
-    quota = _limit(member, 100)
-    return min(_limit(member, FULL_PERCENT), max(quota - REQUEST_BYTES, quota / 2))
+    return min(_limit(member, FULL_PERCENT), _room_limit(_limit(member, 100)))
+
+
+def _room_limit(quota: float) -> float:
+    return max(quota - REQUEST_BYTES, quota / 2)
+
+
+def has_room(size: int, quota: int) -> bool:
+    """Whether a database of `size` bytes can take a large write. The first write that does not fit raises NOSPACE."""
+    return quota < 0 or size < _room_limit(quota)
+
+
+def roomy_quota(size: int) -> int:
+    """Return a quota in bytes to advise for a database of `size` bytes: 1.5 times as much, in whole MiB."""
+    return math.ceil(1.5 * (size + REQUEST_BYTES) / 2**20) * 2**20
 
 
 def full_members(state: ClusterState) -> list[MemberState]:
@@ -64,8 +77,7 @@ def members_with_unknown_quota(state: ClusterState) -> list[MemberState]:
 
 def raise_quota_remedy(state: ClusterState) -> str:
     """Return the advice to raise the quota to 1.5 times the largest database, which may have outgrown the quota."""
-    largest = max(member.status.db_size for member in state.members if member.status)
-    quota = math.ceil(1.5 * (largest + REQUEST_BYTES) / 2**20) * 2**20
+    quota = roomy_quota(state.database_bytes)
     return f"set etcd_quota_backend_bytes to {quota} in the inventory, and run `nornir-etcd deploy`"
 
 

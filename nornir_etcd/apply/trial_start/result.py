@@ -3,10 +3,11 @@
 import re
 from collections.abc import Sequence
 
-from nornir_etcd.apply.trial_start import pod, service
+from nornir_etcd.apply.trial_start import pod
 from nornir_etcd.deployment.runtimes.base import TRIAL_PREFIX
 from nornir_etcd.etcd.log import exit_reason, quoted_message, quoted_runtime_error
 from nornir_etcd.plan.start.next_start import NextStart
+from nornir_etcd.plan.start.service import memory_limit
 from nornir_etcd.plan.start.verdict import BrokenTrial, TrialResult
 from nornir_etcd.ssh.result import CompletedScript, last_lines
 from nornir_etcd.unknown import Maybe, Unknown
@@ -62,7 +63,7 @@ def _diagnose_etcd(start: NextStart, output: Sequence[str], status: str) -> Mayb
     bad_flags = re.search(_BAD_FLAGS_IN_3_4, "\n".join(output), re.MULTILINE)
     reason = exit_reason(output) or (bad_flags[1] if bad_flags else "")
     if status in {"", "137", "143"} or re.search(_EXHAUSTED, reason):  # These exit codes mean SIGKILL and SIGTERM.
-        if not start.member.deploy_mode.is_run_by_kubelet and service.memory_limit(start):
+        if not start.member.deploy_mode.is_run_by_kubelet and memory_limit(start.definition):
             return TrialResult("it was killed under the memory limit of its unit")
         return BrokenTrial(reason or "it was killed")
     if "read-only file system" in reason and not any(log in reason for log in pod.private_logs(start)):

@@ -11,7 +11,7 @@ from nornir_etcd.deployment.runtimes.systemd import RELEASES_FOLDER
 from nornir_etcd.model.definition import image_of
 from nornir_etcd.observe.scripts.start import REQUIRED_UNITS
 from nornir_etcd.plan.start.next_start import NextStart
-from nornir_etcd.plan.start.service import MEMORY_LIMITS, PRECONDITIONS, REQUIREMENTS, SANDBOX_SETTINGS, settings
+from nornir_etcd.plan.start.service import PRECONDITIONS, REQUIREMENTS, SANDBOX_SETTINGS, memory_limit, settings
 from nornir_etcd.settings.addresses import image_tag
 from nornir_etcd.util.shell_scripts import PLACING, load_scripts, shell_call
 
@@ -77,14 +77,6 @@ def service_script(start: NextStart, trial: Invocation, name: str, folder: str) 
     )
 
 
-def memory_limit(start: NextStart) -> int:
-    """Return the unit's memory limit in bytes; 0 if it has no limit that is given as a size."""
-    for setting in settings(start, MEMORY_LIMITS)[-1:]:
-        if size := re.fullmatch("([0-9]{1,15})([KMGT]?)", setting.words[0]):
-            return int(size[1]) << 10 * " KMGT".index(size[2] or " ")
-    return 0
-
-
 def _settings(start: NextStart) -> Iterator[str]:
     yield from map(str, settings(start, SANDBOX_SETTINGS))
     if isinstance(start.parsed_invocation, ValueError):  # A wrapper script may change the user and the directory.
@@ -104,7 +96,7 @@ def _isolation(start: NextStart) -> Iterator[str]:
     yield from ("OOMScoreAdjust=1000", "LimitCORE=0", "KillSignal=SIGKILL")
     for path in filter(None, (start.member.paths.guard, start.flags.get("wal-dir"))):
         yield f'InaccessiblePaths="-{path}"'
-    if limit := memory_limit(start):
+    if limit := memory_limit(start.definition):
         yield f"MemoryMax={limit + WAL_BYTES}"
 
 

@@ -10,6 +10,7 @@ from nornir_etcd.checks.hosts import kubelet
 from nornir_etcd.checks.kinds import HOST, Check, Checks, ClusterState, Finding, MemberState, declared, managed
 from nornir_etcd.checks.members.membership import MEMBERS
 from nornir_etcd.etcd.flags import is_on
+from nornir_etcd.etcd.numbers import QUOTA, number_in
 from nornir_etcd.model.definition import image_of, trusted_ca
 from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.in_place import FLAGS
@@ -19,7 +20,9 @@ from nornir_etcd.plan.deployment.ansible_role import is_deployed_by_role
 from nornir_etcd.plan.deployment.diffs import definition_diffs
 from nornir_etcd.plan.deployment.releases import remedy_for
 from nornir_etcd.plan.deployment.stopped import DEPLOY
+from nornir_etcd.plan.member_changes import change_to
 from nornir_etcd.plan.members.data_directory import data_refusals
+from nornir_etcd.plan.start.serving import REQUEST_LIMIT, TRANSACTION_LIMIT, serving_faults
 from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:
@@ -87,7 +90,8 @@ def _check_manifest(check: Check, member: MemberState) -> Finding:
     Cause: The inventory has changed since the last deployment, or the file was edited on the host.
 
     Remedy: Run `nornir-etcd deploy --dry-run` to see the difference. Run `nornir-etcd deploy` to apply the inventory,
-    or copy the change into the inventory to keep it.
+    or copy the change into the inventory to keep it. If the hosts were last changed from a commit that your copy lacks,
+    run `git pull` first.
     """
     if check.require(_definition_on_host(member)) is None:
         return check.critical(*_explain_missing_definition(member, check.state))
@@ -109,6 +113,9 @@ def _check_manifest(check: Check, member: MemberState) -> Finding:
     if is_deployed_by_role(member):
         origin = "comes from the Ansible role and is"
         remedy = "run `nornir-etcd deploy --dry-run`, which shows what changes, and then `nornir-etcd deploy`"
+    change = change_to(check.facts.definitions[member.name], member, check.state)
+    for _, fault in serving_faults([change] if change.flags else [], check.state, check.facts.client):
+        remedy = f"{fault.remedy}; until then, deploy refuses, because {fault.problem}"
     return check.warning(f"{path} {origin} not what deploy would write: {_diff_summary(diff)}", remedy, diff=diff)
 
 
@@ -173,8 +180,11 @@ def _check_flags(check: Check) -> Finding:
 
 
 def _usual_setting(flag: str, flags: Mapping[str, Mapping[str, str]]) -> str:
-    """Return the variable of a flag, with the value that most members have."""
+    """Return the variable of a flag, with the value that most members have. Of a limit, it is the highest value."""
     ((value, _),) = Counter(values[flag] for values in flags.values() if flag in values).most_common(1)
+    if flag in {QUOTA, REQUEST_LIMIT, TRANSACTION_LIMIT}:  # A lower one may not fit the data or the clients.
+        limits = [limit for values in flags.values() if not isinstance(limit := number_in(values, flag), Unknown)]
+        value = str(max(limits, default=value))
     variable = next((name for name, its_flag in FLAGS.items() if its_flag == flag), "")
     return f"{variable} to {value}" if variable else f"the flag for {flag} to {value} in etcd_extra_args"
 

@@ -18,7 +18,7 @@ from nornir_etcd.model.observation import MAX_CLOCK_OFFSET_SECONDS, ClockOffset
 from nornir_etcd.pki.authority import BACKDATE
 from nornir_etcd.plan.data.leftovers import RESERVE_BYTES, room_remedy
 from nornir_etcd.plan.deployment import images
-from nornir_etcd.plan.space import expected_quota
+from nornir_etcd.plan.space import expected_quota, roomy_quota
 from nornir_etcd.report.figures import DAY
 from nornir_etcd.unknown import Maybe, Unknown
 
@@ -323,6 +323,10 @@ def evaluate_growth(check: Check, member: MemberState, quota: Maybe[int]) -> Fin
     growth = max(0, quota - (member.status.db_size if member.status else 0))
     if (lacking := growth + member.settings.etcd_free_data_bytes - free) > 0:
         fault = f"{path} has {free // MIB} MiB free, and the database may grow by {growth // MIB} MiB to its quota"
-        remedy = room_remedy(member, "enlarge the file system, or lower etcd_quota_backend_bytes", lacking)
+        remedy = "enlarge the file system"
+        fitting = (quota - lacking) // MIB * MIB
+        if fitting >= roomy_quota(check.state.database_bytes):
+            remedy += f", or lower etcd_quota_backend_bytes to {fitting}"
+        remedy = room_remedy(member, remedy, lacking)
         return check.measuring(f"space to grow in {path}").warning(fault, remedy)
     return check.ok("there is enough space")

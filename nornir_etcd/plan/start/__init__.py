@@ -8,6 +8,7 @@ the difference has been checked:
 process shows that the start works.
 2. If something differs, `nornir_etcd.apply.trial_start` starts a second etcd that way, without data and without peers.
 3. Rules check what a trial start cannot show, because it concerns the data, the peers or the boot.
+4. `serving` checks that the cluster would still serve its clients after that start.
 
 For example, a unit gets `--quota-backend-bytes=8GB`. The unit is newer than the process, so a trial start follows, in
 which etcd rejects the value. With `--force-new-cluster` the trial start would pass, so that flag has a rule.

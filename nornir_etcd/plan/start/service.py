@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import posixpath
 import re
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from nornir_etcd.deployment.files import unit
@@ -55,6 +56,15 @@ def settings(start: NextStart, names: str) -> list[unit.Setting]:
         return unit.settings(start.definition, names)
     except ValueError:
         return []
+
+
+def memory_limit(definition: str) -> int:
+    """Return a unit's memory limit in bytes; 0 if it has no limit that is given as a size."""
+    with suppress(ValueError):
+        for setting in unit.settings(definition, MEMORY_LIMITS)[-1:]:
+            if size := re.fullmatch("([0-9]{1,15})([KMGT]?)", setting.words[0]):
+                return int(size[1]) << 10 * " KMGT".index(size[2] or " ")
+    return 0
 
 
 def differences(start: NextStart) -> Iterator[str]:

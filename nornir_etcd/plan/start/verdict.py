@@ -16,8 +16,10 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.boot import boot_fault
 from nornir_etcd.plan.pod_start import sandbox_fault
 from nornir_etcd.plan.start import certificates, pod, rules, service
+from nornir_etcd.plan.start.change import MemberChange
 from nornir_etcd.plan.start.differences import differences
 from nornir_etcd.plan.start.next_start import NextStart
+from nornir_etcd.plan.start.serving import serving_faults
 from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:
@@ -141,12 +143,25 @@ def _findings(
             yield from pod.faults(start)
         elif start.member.deploy_mode.unit and start.definition:
             yield from service.faults(start)
+        yield _serving_fault(start, state)
         yield _trial_fault(start, trial)
     elif isinstance(member.host.last_start, Unknown):
         yield member.host.last_start
     has_lost_data = not isinstance(member.host.data, Unknown) and not member.has_data
     if has_lost_data and member.flag("data-dir") == member.paths.data and not member.flag("wal-dir"):
         yield Fault(f"its data is no longer in {member.paths.data}", VERIFY_REMEDY)
+
+
+def _serving_fault(start: NextStart, state: ClusterState) -> Fault | None:
+    """Return a fault if the files on the host would start a member so that the cluster stops serving.
+
+    A planned definition is judged with its whole plan.
+    """
+    if start.planned or not start.flags:
+        return None
+    member = start.member
+    change = MemberChange(member, start.flags, start.running_flags or start.flags, "", member.database_bytes)
+    return next((fault for _, fault in serving_faults([change], state)), None)
 
 
 def _current_file_faults(member: MemberState) -> Iterator[Maybe[Fault | None]]:
