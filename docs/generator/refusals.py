@@ -68,6 +68,7 @@ CODES: Final = {
         "confirm.loss": "Data or a last backup would be missing. Follow the steps, or pass `--accept-loss`.",
         "confirm.no_margin": "One more failure would stop the cluster. Confirm with `--accept-no-margin`.",
         "confirm.repair": "A member would lose its data and join again. Confirm with `--yes`.",
+        "confirm.revert": "Settings from a commit that you lack would be undone. Pull, or pass `--accept-revert`.",
         "confirm.runbook": "Your runbook has a question, and nobody can be asked. Confirm with `--yes`.",
         "confirm.restore": "Data would be replaced, objects created, or a cluster retired. Pass `--confirm CLUSTER`.",
     },
@@ -77,6 +78,8 @@ CODES: Final = {
         "plan.differs": "The changes are not those of `--plan`.",
         "plan.outdated": "The host has changed since the plan was made.",
         "runbook.order": "Your runbook names a task in the wrong place, or one that the command does not have.",
+        "plan.stops_serving": "With the new settings, the cluster would "
+        "[stop serving](../concepts/guarantees.md#would-the-cluster-still-serve).",
         "plan.no_progress": "A step that was carried out is needed again.",
     },
     "Machines and API servers": {

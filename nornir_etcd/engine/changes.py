@@ -34,6 +34,7 @@ from nornir_etcd.apply.stops import Stop, run_to_end
 from nornir_etcd.apply.turns import list_in_turns
 from nornir_etcd.apply.waves import JOIN_ACTIONS, apply_in_turns, plan_and_run_rollback
 from nornir_etcd.engine.command import Command
+from nornir_etcd.engine.consequences import with_consequences
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.instructions import refusal_with_instructions
 from nornir_etcd.engine.interruption import STOPPED_NOTE
@@ -148,6 +149,7 @@ class ChangeRunner:
         if pulling := pods & {step.host for step in planned.steps if step.action is Action.PULL_IMAGE}:
             observation = observe_registry(situation.nr, situation.cluster, observation, pulling)
         planned, findings = run_preflight(self.command.preflight or Preflight(), desired, observation, planned)
+        planned = with_consequences(planned, situation, self.command.name)
         if refusals := check_files_writable(situation.nr, situation.state, planned, desired.definitions):
             planned = Plan(refusals=tuple(refusals), notes=planned.notes)
         planned = self._with_instructions(with_empty_start_consent(planned, situation), situation)

@@ -31,6 +31,7 @@ class Confirmations(NamedTuple):
         accept_empty: allow starting an empty cluster although it has backups.
         accept_loss: allow a restore, recovery or retirement after which a part of the data is missing or unusable.
         accept_clients: allow retiring a cluster to which other clients are connected.
+        accept_revert: allow undoing what was set from a commit that this copy of the workspace lacks.
         yes: answer the questions of a user's runbook with yes. Otherwise, `ask` gets them.
     """
 
@@ -42,6 +43,7 @@ class Confirmations(NamedTuple):
     accept_empty: bool = False
     accept_loss: bool = False
     accept_clients: bool = False
+    accept_revert: bool = False
     yes: bool = False
 
     def refusal(self, consent: Consent) -> Refusal | None:
@@ -60,7 +62,7 @@ class Confirmations(NamedTuple):
                 remedy=f"to confirm, pass the cluster's name ({consent.subject}) with {argument('confirm')}",
             )
         option = _OPTIONS[consent.kind]
-        # For a loss, no question is asked, because the steps that avoid it need to be read first.
+        # For a loss or a revert, no question is asked, because the steps that avoid it need to be read first.
         is_asked = consent.kind in {"repair", "empty", "certificates"}
         if getattr(self, option) or (is_asked and self.ask is not None and self.ask(text)):
             return None
@@ -74,6 +76,7 @@ _OPTIONS = {
     "loss": "accept_loss",
     "certificates": "repair",
     "clients": "accept_clients",
+    "revert": "accept_revert",
 }
 
 
@@ -88,6 +91,8 @@ def confirming_option(consent: Consent) -> str:
 def _unconfirmed(consent: Consent, option: str) -> Refusal:
     if consent.kind == "loss":
         return _loss_refusal(consent)
+    if consent.kind == "revert":
+        return Refusal("confirm.revert", consent.subject, consent.text, remedy=consent.remedy)
     if consent.kind == "empty":
         return Refusal(
             "confirm.empty",

@@ -20,6 +20,7 @@ from nornir_etcd.checks.unfinished import with_unfinished
 from nornir_etcd.engine.absence import read_absence
 from nornir_etcd.engine.backup_ages import backup_lines, backup_report, start_reading_backups
 from nornir_etcd.engine.command import Command
+from nornir_etcd.engine.consequences import with_advice_to_pull
 from nornir_etcd.engine.options import confirming_option
 from nornir_etcd.engine.situation import ClusterProgress, Situation
 from nornir_etcd.etcd.versions import parse_version
@@ -68,6 +69,7 @@ def check_and_report(command: Command, progress: ClusterProgress) -> Generator[S
     situation.run.refused.update({name: host.refusal for name, host in observation.hosts.items() if host.refusal})
     running = _read_running_change(command, situation, findings)
     selected = _selected_findings(situation, [*progress.preflight, *findings], absence, running, now)
+    selected = with_advice_to_pull(selected, situation)
     selected, suspects = _with_runs_before(selected, situation) if command.plans is None else (selected, [])
     if not command.checks:
         # A report with a passed check is shown as a verification, so its first line would be the members' health.

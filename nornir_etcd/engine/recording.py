@@ -3,16 +3,18 @@
 Only the end of a runbook or of `nightly` comes after the locks are free: see `job_record`.
 """
 
+import hashlib
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
+from pathlib import Path
 
 from nornir.core import Nornir
 
 from nornir_etcd.apply.locks.cluster import ClusterLocks
 from nornir_etcd.apply.locks.holder import this_user_and_machine
 from nornir_etcd.engine.context import RunContext
-from nornir_etcd.engine.git import commit_of
+from nornir_etcd.engine.git import commit_of, commit_time
 from nornir_etcd.engine.job_record import JobRecord
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.model.history import Ending, Record
@@ -41,7 +43,8 @@ class Recording:
 
     def __post_init__(self) -> None:
         """Ask Git now, because a step may write the shared CAs into the workspace."""
-        self._commit = commit_of(workspace_folder(self.situation.nr.inventory.defaults.data))
+        self._folder = workspace_folder(self.situation.nr.inventory.defaults.data)
+        self._commit = commit_of(self._folder)
 
     def begin(self, planned: Iterable[StepReport] = ()) -> None:
         """Record that changes begin. A later call records the steps that are new, because the run may be killed."""
@@ -67,6 +70,8 @@ class Recording:
             machine=machine,
             command=" --set ".join((run.name, *settings))[:_MAX_COMMAND_CHARACTERS],
             commit=commit,
+            commit_time=commit_time(self._folder, commit),
+            copy_id=copy_id(self._folder),
             dirty=dirty,
             reviewed=bool(run.reviewed),
             outcome="begun",
@@ -85,6 +90,12 @@ class Recording:
             job.is_stopped |= outcome == "stopped"
         else:
             self.locks.record(self.begun.later(hosts_by_action(changed), outcome).line())
+
+
+def copy_id(folder: Path) -> str:
+    """Return the value by which a copy of the workspace recognises its own records."""
+    _, machine = this_user_and_machine()
+    return hashlib.sha256(repr((machine, folder.resolve())).encode()).hexdigest()[:12]
 
 
 def run_as_job(nr: Nornir, run: RunContext, work: Callable[[RunContext], ClusterReport]) -> ClusterReport:

@@ -1,7 +1,8 @@
 """The record that a run leaves on a cluster's hosts: its format, and how the hosts' records merge into one list.
 
 A run writes one line of JSON before its first change, one whenever it is about to make changes that it has not
-announced yet, and one at its end. The record is only for people: no step depends on it.
+announced yet, and one at its end. A record makes no step happen. It can only make a plan ask for a confirmation:
+see `plan.reverts`.
 """
 
 from collections.abc import Iterable, Sequence
@@ -39,6 +40,8 @@ class Record(BaseModel):
         machine: the controller's host name.
         command: the command or runbook, and the names of the variables that it overrides.
         commit: the workspace's commit; empty if it is not in Git.
+        commit_time: when that commit was made, in seconds since the epoch; 0 if it is not known.
+        copy_id: a digest that identifies the copy of the workspace by its machine and its folder.
         dirty: whether the workspace differs from that commit; None if it is not in Git.
         reviewed: whether the run is held to a reviewed plan.
         changes: the hosts by action: those planned in a line with "begun", and otherwise those that were changed.
@@ -55,6 +58,8 @@ class Record(BaseModel):
     machine: _Text
     command: _Text
     commit: _Text = ""
+    commit_time: int = 0
+    copy_id: _Text = ""
     dirty: bool | None = None
     reviewed: bool = False
     changes: dict[_Text, tuple[_Text, ...]] = {}

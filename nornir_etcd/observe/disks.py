@@ -20,7 +20,7 @@ from nornir_etcd.exceptions import CommandFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation, Disk
 from nornir_etcd.model.paths import REPLACED_INFIX, layout
-from nornir_etcd.model.state import cluster_state
+from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.observe.parallel import run_on_hosts
 from nornir_etcd.plan.data.progress import RECOVERY_TOKEN_PREFIX
 from nornir_etcd.plan.deployment.releases import running_releases
@@ -176,6 +176,23 @@ def _read_stored_version(task: Task, cluster: Cluster) -> Maybe[str]:
     read = partial(read_part, task.host, task.nornir.config, database, purpose="read the database")
     try:
         return read_or_unknown(partial(stored_cluster_version, read))
+    except ValueError as error:
+        return Unknown(f"{task.host.name}: {database}: {error}")
+
+
+def observe_database_bytes(nr: Nornir, state: ClusterState) -> int:
+    """Return the size of the largest database on the members' disks, as etcd would report it; 0 if none is readable."""
+    hosts = [member.name for member in state.members if member.has_data]
+    sizes = run_on_hosts(nr, _read_database_bytes, hosts=hosts, cluster=state.cluster).values()
+    return max((size for size in sizes if not isinstance(size, Unknown)), default=0)
+
+
+def _read_database_bytes(task: Task, cluster: Cluster) -> Maybe[int]:
+    """Read the size from the meta pages. The file is up to 16 MiB larger, which does not count for the quota."""
+    database = layout(cluster.member(task.host.name).settings).database
+    read = partial(read_part, task.host, task.nornir.config, database, purpose="read the database")
+    try:
+        return read_or_unknown(lambda: read_meta(read).size)
     except ValueError as error:
         return Unknown(f"{task.host.name}: {database}: {error}")
 

@@ -107,6 +107,7 @@ Pause = Annotated[
     ),
 ]
 AcceptNoMargin = Annotated[bool, Option("Allow a change after which one more failure stops the cluster.")]
+AcceptRevert = Annotated[bool, Option("Allow undoing settings that come from a commit that this copy lacks.")]
 Confirm = Annotated[
     str | Callable[[str], str] | None,
     Option(

@@ -3,6 +3,7 @@
 from typing import TYPE_CHECKING
 
 from nornir_etcd.runbooks.arguments import (
+    AcceptRevert,
     Batch,
     Builtin,
     Canary,
@@ -32,6 +33,7 @@ def certs(
     overrides: Overrides = None,
     dry_run: DryRun = None,
     plan: ReviewedPlan = None,
+    accept_revert: AcceptRevert = False,
     repair: Repair = False,
     ask: Ask = None,
     builtin: Builtin = False,

@@ -4,6 +4,7 @@ from typing import TYPE_CHECKING, Annotated
 
 from nornir_etcd.runbooks.argument_values import parse_days
 from nornir_etcd.runbooks.arguments import (
+    AcceptRevert,
     Batch,
     Builtin,
     Canary,
@@ -34,6 +35,7 @@ def certs_renew(
     overrides: Overrides = None,
     dry_run: DryRun = None,
     plan: ReviewedPlan = None,
+    accept_revert: AcceptRevert = False,
     within: Annotated[
         int | str | None,
         Option(

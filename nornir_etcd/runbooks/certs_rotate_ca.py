@@ -4,6 +4,7 @@ from typing import TYPE_CHECKING, Annotated
 
 from nornir_etcd.runbooks.arguments import (
     AcceptDowntime,
+    AcceptRevert,
     Batch,
     Builtin,
     Canary,
@@ -34,6 +35,7 @@ def certs_rotate_ca(
     dry_run: DryRun = None,
     plan: ReviewedPlan = None,
     accept_downtime: AcceptDowntime = False,
+    accept_revert: AcceptRevert = False,
     clients_trust_new: Annotated[bool, Option("Confirm that all clients trust the new CA.")] = False,
     clients_use_new: Annotated[bool, Option("Confirm that all clients use certificates of the new CA.")] = False,
     force: Annotated[bool, Option("Replace a CA younger than 24 hours.")] = False,

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Annotated
 from nornir_etcd.runbooks.arguments import (
     AcceptDowntime,
     AcceptNoMargin,
+    AcceptRevert,
     Batch,
     Builtin,
     Canary,
@@ -39,6 +40,7 @@ def deploy(
     plan: ReviewedPlan = None,
     accept_downtime: AcceptDowntime = False,
     accept_no_margin: AcceptNoMargin = False,
+    accept_revert: AcceptRevert = False,
     accept_empty: Annotated[bool, Option("Start an empty cluster although it has backups or retired data.")] = False,
     ask: Annotated[
         Callable[[str], bool] | None,

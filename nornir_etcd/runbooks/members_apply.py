@@ -7,6 +7,7 @@ from nornir_etcd.runbooks.argument_values import parse_member_ids
 from nornir_etcd.runbooks.arguments import (
     AcceptDowntime,
     AcceptNoMargin,
+    AcceptRevert,
     Batch,
     Builtin,
     Canary,
@@ -42,6 +43,7 @@ def members_apply(
     accept_no_margin: AcceptNoMargin = False,
     accept_clients: Annotated[bool, Option("Retire a cluster although other clients are connected to it.")] = False,
     accept_loss: Annotated[bool, Option("Retire a cluster whose members run, but cannot send a last backup.")] = False,
+    accept_revert: AcceptRevert = False,
     repair: Annotated[
         bool,
         Option(

@@ -4,7 +4,16 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Annotated
 
 from nornir_etcd.runbooks.argument_values import parse_names
-from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides, ReviewedPlan
+from nornir_etcd.runbooks.arguments import (
+    AcceptRevert,
+    Confirm,
+    DryRun,
+    EventListener,
+    Hosts,
+    Option,
+    Overrides,
+    ReviewedPlan,
+)
 from nornir_etcd.runbooks.calling import builtin_command, run
 from nornir_etcd.runbooks.membership_options import Keep
 
@@ -23,6 +32,7 @@ def recover(
     overrides: Overrides = None,
     dry_run: DryRun = None,
     plan: ReviewedPlan = None,
+    accept_revert: AcceptRevert = False,
     lost: Annotated[
         "str | Host | Iterable[str | Host]",
         Option(

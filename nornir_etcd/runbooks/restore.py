@@ -3,7 +3,16 @@
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides, ReviewedPlan
+from nornir_etcd.runbooks.arguments import (
+    AcceptRevert,
+    Confirm,
+    DryRun,
+    EventListener,
+    Hosts,
+    Option,
+    Overrides,
+    ReviewedPlan,
+)
 from nornir_etcd.runbooks.calling import builtin_command, run
 
 if TYPE_CHECKING:
@@ -20,6 +29,7 @@ def restore(
     overrides: Overrides = None,
     dry_run: DryRun = None,
     plan: ReviewedPlan = None,
+    accept_revert: AcceptRevert = False,
     backup: Annotated[
         str | None,
         Option(

@@ -4,6 +4,7 @@ from typing import TYPE_CHECKING, Annotated
 
 from nornir_etcd.runbooks.arguments import (
     AcceptDowntime,
+    AcceptRevert,
     Batch,
     Builtin,
     Canary,
@@ -36,6 +37,7 @@ def upgrade(
     dry_run: DryRun = None,
     plan: ReviewedPlan = None,
     accept_downtime: AcceptDowntime = False,
+    accept_revert: AcceptRevert = False,
     to: Annotated[
         str | None,
         Option("Target version, such as 3.6.18-0. Defaults to etcd_version. Required to downgrade.", "VERSION"),

@@ -30,7 +30,7 @@ def record(seconds, outcome, run="a", **changes):
 
 def test_format_1_is_read_and_written_and_a_later_one_is_skipped():
     (parsed,) = parse_records(FORMAT_1 + FORMAT_1.replace(b'"format":1', b'"format":2'))
-    assert parsed.line() == FORMAT_1
+    assert parsed.line().replace(b'"commit_time":0,"copy_id":"",', b"") == FORMAT_1
 
 
 @given(st.binary())

@@ -50,6 +50,7 @@ def _hosts(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(changes, "observe_registry", lambda _nr, _cluster, observation, _hosts: observation)
     monkeypatch.setattr("nornir_etcd.runbooks.commands.upgrade.observe_v2store", lambda *_: {})
     monkeypatch.setattr(changes, "check_files_writable", lambda *_: [])
+    monkeypatch.setattr("nornir_etcd.engine.consequences.observe_history", lambda *_: ([], []))
     set_platform(monkeypatch, "linux/s390x")
     monkeypatch.setattr(Host, "open_connection", lambda *_, **__: pytest.fail("a host was contacted"))
     monkeypatch.setattr(socket.socket, "connect", lambda *_: pytest.fail("a host was contacted"))

@@ -324,6 +324,7 @@ def look(
 ) -> Situation:
     """Return the first look of a run; the controller's folder is empty."""
     monkeypatch.setattr(reading, "observe", lambda *_, **__: world.observe())
+    monkeypatch.setattr("nornir_etcd.engine.consequences.observe_history", lambda *_: ([], []))
     nr = nornir(**data)
     options = RunOptions(overrides=overrides)
     run = RunContext(UPGRADE.name, options, world.names, False, templates(), Selection(), {}, changes_hosts=True)
@@ -447,6 +448,7 @@ def run_whole(ground: Ground, monkeypatch: pytest.MonkeyPatch) -> Callable[..., 
     for module in (reading, outcome):
         monkeypatch.setattr(module, "store_of", lambda _: store)
     monkeypatch.setattr(reading, "observe", ground.observe)
+    monkeypatch.setattr("nornir_etcd.engine.consequences.observe_history", lambda *_: ([], []))
     monkeypatch.setattr(situation, "named_ca", lambda *_: None)
     monkeypatch.setattr(
         locking, "cluster_locks", lambda *_, **__: nullcontext(ClusterLocks(hosts={}, etcd=None, notes=("a note",)))
