@@ -318,6 +318,7 @@ class StandIns:
             containers._check_registry: lambda *_, **__: True,
             containers.read_crash_log: lambda task, **_: self.site.hosts[task.host.name].exited.log,
             disks.check_v2store: lambda *_, **__: True,
+            disks._read_database_bytes: lambda *_, **__: 300 * 2**20,
             disks._read_disk: lambda task, **_: self.site.disks([task.host.name])[task.host.name],
             disks._read_stored_version: self._stored_version,
             encryption.observe_encryption: lambda *_: None,
