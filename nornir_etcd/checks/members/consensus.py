@@ -4,6 +4,7 @@ from collections.abc import Iterator, Mapping
 
 from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberState, declared, has_metrics
 from nornir_etcd.etcd.answers import Median
+from nornir_etcd.etcd.metrics import MIN_RELIABLE_PROBES
 from nornir_etcd.etcd.numbers import number_in
 from nornir_etcd.model.cluster import quorum
 from nornir_etcd.model.facts import Fact
@@ -28,13 +29,6 @@ ROUND_TRIP_DUE_SECONDS = 240.0
 
 It probes every 4 s, but evaluates the results only every 30 s (statusMonitoringInterval,
 https://github.com/etcd-io/etcd/blob/v3.5.16/server/etcdserver/api/rafthttp/probing_status.go).
-"""
-MIN_RELIABLE_PROBES = 17
-"""The number of probes from which one stall cannot decide their median. A member has that many after four minutes.
-
-Members that start together may listen for many seconds before they answer, because each waits for the others' hashes.
-etcd records a moving average, which falls to 37 % in 30 s. So each of its 2 probers has at most 4 values above 100 ms
-after a stall of up to 30 s.
 """
 
 

@@ -7,13 +7,9 @@ interrupted restore has come (`progress.py`).
 
 import hashlib
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 
-from nornir_etcd.etcd.flags import REQUEST_BYTES
-from nornir_etcd.etcd.numbers import quota_in
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import argument
-from nornir_etcd.model.host_paths import host_flags
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, restored_cluster_id
@@ -28,8 +24,8 @@ from nornir_etcd.plan.data.restore_notes import consequence, notes_beforehand
 from nornir_etcd.plan.data.restore_transfer import space_refusals, transfer_notes
 from nornir_etcd.plan.deployment import ansible_role, images, releases
 from nornir_etcd.plan.desired import DesiredState
+from nornir_etcd.plan.member_changes import restored_quota_refusals
 from nornir_etcd.plan.quorum import runtime_refusal
-from nornir_etcd.plan.space import expected_quota
 from nornir_etcd.plan.step import Consent, Plan, Step, Waves, loss_consents, ordered_waves, steps
 from nornir_etcd.plan.unlisted import unlisted_remedy
 from nornir_etcd.unknown import Unknown
@@ -245,17 +241,6 @@ def _is_verified(restored: Sequence[MemberState]) -> bool:
     return has_gone_on and all(member.has_definition for member in restored)
 
 
-def _quotas(desired: DesiredState, state: ClusterState) -> Iterator[int]:
-    """Yield the known quotas in bytes with which the members will start. An adopted member may keep its own."""
-    for member in state.members:
-        quota = expected_quota(member, state)
-        if isinstance(quota, Unknown):
-            with suppress(ValueError):
-                quota = quota_in(host_flags(desired.definitions.get(member.name, "")))
-        if not isinstance(quota, Unknown) and quota > 0:
-            yield quota
-
-
 def _refusals(
     desired: DesiredState, state: ClusterState, restoration: Restoration, lacking: Sequence[MemberState]
 ) -> Iterator[Refusal]:
@@ -277,15 +262,7 @@ def _refusals(
             f"{restoration.name} was written by etcd {minor}, but etcd_version is {settings.etcd_version}",
             remedy=f"set it to a release of {minor}, and run `nornir-etcd upgrade` after the restore",
         )
-    quota = min(_quotas(desired, state), default=None)
-    if quota is not None and restoration.size + REQUEST_BYTES >= quota:
-        fault = f"{restoration.size} bytes fill the members' quota ({quota})"
-        yield Refusal(
-            "restore.quota",
-            state.name,
-            f"{restoration.name}: {fault}, and etcd would refuse all writes",
-            remedy="raise etcd_quota_backend_bytes, and defragment after the restore",
-        )
+    yield from restored_quota_refusals(restoration.name, restoration.size, desired, state)
     # A host that is being removed is stopped too. If it is dead, the others have a quorum without it.
     dead = [host for host in state.leaving if host.host.error is not None and host.status is None]
     expected = {host.peer_url for host in (*state.members, *exchange.former_members(state), *dead)}
