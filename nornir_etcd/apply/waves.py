@@ -49,13 +49,13 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.observe.disks import with_stored_version
 from nornir_etcd.plan.actions import DEFRAGMENTS, Action
-from nornir_etcd.plan.corruption import corruption_evidence
 from nornir_etcd.plan.data.disks import Recovery
 from nornir_etcd.plan.data.exchange import ACTIONS_WITH_ROLLBACK, restart_waves, return_waves
 from nornir_etcd.plan.data.progress import interrupted_hosts, unfinished_replacement
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.deployment import moves
 from nornir_etcd.plan.deployment.images import image_digests
+from nornir_etcd.plan.member_data import suspects
 from nornir_etcd.plan.members.planner import Removal, undo_join
 from nornir_etcd.plan.step import Plan, Step, Waves
 from nornir_etcd.plan.upgrade.rollback import undo_definition
@@ -297,7 +297,7 @@ def _return_to_old_state(
             return f"the old state was not put back, because clients may have written to the new data; {RERUN_REMEDY}"
         returning = return_waves(state, "the restore failed")[:1]
         awaited = [member for member in state.members if member.name in old_state.healthy and member.has_data]
-        for wave in returning or restart_waves(state, awaited, corruption_evidence(old_state)):
+        for wave in returning or restart_waves(state, awaited, suspects(old_state)):
             run_host_steps(context, wave, observation, applied)
             if any(step.status is StepStatus.FAILED for step in applied.steps[-len(wave) :]):
                 return f"the old state could not be put back; {RERUN_REMEDY}"

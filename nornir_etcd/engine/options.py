@@ -91,25 +91,18 @@ def confirming_option(consent: Consent) -> str:
 def _unconfirmed(consent: Consent, option: str) -> Refusal:
     if consent.kind == "loss":
         return _loss_refusal(consent)
-    if consent.kind == "revert":
-        return Refusal("confirm.revert", consent.subject, consent.text, remedy=consent.remedy)
-    if consent.kind == "empty":
-        return Refusal(
-            "confirm.empty",
-            consent.subject,
-            consent.text,
-            remedy=f"to start empty, pass {argument(option, '=True')}",
-        )
-    if consent.kind == "clients":
-        remedy = f"{consent.remedy}; to retire the cluster anyway, pass {argument(option, '=True')}"
-        return Refusal("confirm.clients", consent.subject, consent.text, remedy=remedy)
-    remedy = f"pass {argument(option, '=True')} to confirm"
-    if consent.kind == "repair":
-        return Refusal("confirm.repair", consent.subject, consent.text, remedy=remedy)
-    if consent.kind == "certificates":
-        remedy = "; ".join(filter(None, (consent.remedy, remedy)))
-        return Refusal("confirm.certificates", consent.subject, consent.text, remedy=remedy)
-    return Refusal("confirm.no_margin", consent.subject, consent.text, remedy=remedy)
+    passing = f"pass {argument(option, '=True')}"
+    confirm = "; ".join(filter(None, (consent.remedy, f"{passing} to confirm")))
+    retire = f"{consent.remedy}; to retire the cluster anyway, {passing}"
+    about = consent.subject, consent.text
+    return {
+        "no-margin": Refusal("confirm.no_margin", *about, remedy=confirm),
+        "repair": Refusal("confirm.repair", *about, remedy=confirm),
+        "certificates": Refusal("confirm.certificates", *about, remedy=confirm),
+        "empty": Refusal("confirm.empty", *about, remedy=f"to start empty, {passing}"),
+        "clients": Refusal("confirm.clients", *about, remedy=retire),
+        "revert": Refusal("confirm.revert", *about, remedy=consent.remedy),
+    }[consent.kind]
 
 
 def _loss_refusal(consent: Consent) -> Refusal:

@@ -16,6 +16,7 @@ from typing import NamedTuple
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.apiserver import ApiServer
 from nornir_etcd.model.cluster import quorum
+from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import Disk
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
@@ -24,11 +25,11 @@ from nornir_etcd.plan import guards, live
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.reliance import apiserver_on, endpoint_lists
 from nornir_etcd.plan.clients import OtherClients
-from nornir_etcd.plan.corruption import corruption_evidence
 from nornir_etcd.plan.data.exchange import restart_waves
 from nornir_etcd.plan.data.last_backup import last_backup_waves
 from nornir_etcd.plan.data.progress import may_run, replaced_tokens
 from nornir_etcd.plan.desired import DesiredState
+from nornir_etcd.plan.member_data import judge_data, lacks_log, suspects
 from nornir_etcd.plan.members.absence import has_remains, is_running
 from nornir_etcd.plan.members.data_directory import MOVE_AWAY, describe_contents
 from nornir_etcd.plan.members.planner import Removal
@@ -90,7 +91,7 @@ def _without_backup(state: ClusterState) -> str:
 
 def _may_serve(state: ClusterState) -> bool:
     """Whether the cluster serves, or has enough members to serve again: they may be starting, or electing a leader."""
-    startable = sum(member.has_data and may_run(member) for member in state.members)
+    startable = sum(map(may_run, _undamaged(state)))
     return state.phase == "live" or startable >= state.cluster.quorum
 
 
@@ -98,8 +99,14 @@ def can_restart(state: ClusterState) -> bool:
     """Whether an interrupted run has ended the quorum, and starting the stopped members may bring it back."""
     if state.phase == "live" or any(map(replaced_tokens, state.members)):
         return False
-    startable = [member for member in state.members if member.has_data and (member.is_stopped or may_run(member))]
+    startable = [member for member in _undamaged(state) if member.is_stopped or may_run(member)]
     return any(member.is_stopped for member in startable) and len(startable) >= state.cluster.quorum
+
+
+def _undamaged(state: ClusterState) -> list[MemberState]:
+    """Return the members that have data on which etcd may start."""
+    verdicts = judge_data(state)
+    return [member for member in state.members if member.has_data and verdicts[member.name].state != "damaged"]
 
 
 def _restart_waves(state: ClusterState) -> Waves:
@@ -109,17 +116,17 @@ def _restart_waves(state: ClusterState) -> Waves:
     """
     if not can_restart(state):
         return ()
-    return restart_waves(state, state.on({_newest_stopped(state)}), corruption_evidence(state))
+    return restart_waves(state, state.on({_newest_stopped(state)}), suspects(state))
 
 
 def _newest_stopped(state: ClusterState) -> str:
     """Return the host of the stopped member that is most likely to start: it has sound data, and the newest log."""
-    corrupt = corruption_evidence(state)
+    verdicts = judge_data(state)
 
     def fitness(host: str) -> tuple[bool, bool, tuple[int, int]]:
         disk = state.observation.disks.get(host)
-        is_readable = isinstance(disk, Disk) and not disk.log.damage
-        return host not in corrupt, is_readable, disk.log.rank if isinstance(disk, Disk) else (0, 0)
+        verdict = verdicts[host]
+        return verdict.can_start, verdict.state != "damaged", disk.log.rank if isinstance(disk, Disk) else (0, 0)
 
     return max((member.name for member in state.members if member.is_stopped and member.has_data), key=fitness)
 
@@ -168,7 +175,7 @@ def _unclear_members(state: ClusterState) -> Iterator[Refusal]:
     for member in state.members:
         data = member.data
         if not isinstance(data, Unknown) and (
-            data.state == "other" or (member.has_data and data.cluster_id != cluster_id)
+            (data.state == "other" and not lacks_log(data)) or (member.has_data and data.cluster_id != cluster_id)
         ):
             fault = f"its data directory holds data that is not this cluster's: {describe_contents(data)}"
             yield Refusal("data.foreign", member.name, fault, remedy=MOVE_AWAY)

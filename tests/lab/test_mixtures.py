@@ -21,9 +21,10 @@ FILLER_BYTES = 120_000
 VALUE = "balance=7777777"
 DATABASE = "/var/lib/etcd/member/snap/db"
 WAL = "$(ls /var/lib/etcd/member/wal/*.wal | tail -n 1)"
+PAGES = f"$(($(stat -c %s {DATABASE}) / 4096 - 2))"
 DAMAGE = {
     "database": f"truncate -s 16384 {DATABASE}",
-    "pages": f"dd if=/dev/zero of={DATABASE} bs=4096 seek=2 count=$(($(stat -c %s {DATABASE}) / 4096 - 2)) conv=notrunc",
+    "pages": f"dd if=/dev/zero of={DATABASE} bs=4096 seek=2 count={PAGES} conv=notrunc",
     "log": f"sed -i s/{VALUE}/balance=0000000/ {WAL}",
     "empty log": f"truncate -s 0 {WAL}",
 }

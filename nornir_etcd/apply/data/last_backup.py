@@ -75,7 +75,7 @@ def save_last_backup(
         chunks=_snapshot_chunks(sender, read, size, report_progress),
     )
     store = backup_store(sender.settings)
-    job = BackupJob(task, before.cluster, before.observation, hosts, store, nullcontext(database))
+    job = BackupJob(task, before.cluster, before.observation, hosts, store, database=nullcontext(database))
     return store_backup(job, report_progress)
 
 

@@ -26,7 +26,7 @@ from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged,
 from nornir_etcd.runbooks.commands.retirement import retirement_command
 
 
-class KeptData(NamedTuple):
+class ChosenData(NamedTuple):
     """The host whose data the operator has chosen; empty if none."""
 
     host: str = ""
@@ -39,9 +39,9 @@ def members_apply_command(
     kept = one_host(nr, keep, "keep")
     return Command(
         implies={"hosts": _hosts_beside(nr, kept)} if kept and hosts is None else {},
-        inputs=(KeptData(kept), removal, endpoints._replace(follows_members=True), KubeadmConfig()),
+        inputs=(ChosenData(kept), removal, endpoints._replace(follows_members=True), KubeadmConfig()),
         hosts="with former",
-        reads=(with_kept_data, compare_before_repair, read_backups_if_unmanaged, read_kubeadm_if_needed),
+        reads=(with_chosen_data, compare_before_repair, read_backups_if_unmanaged, read_kubeadm_if_needed),
         plans=Planner(
             needs=Fact.HOST | Fact.DEEP,
             continues={*SHORT_STOPS, "membership"},
@@ -67,9 +67,9 @@ def _hosts_beside(nr: Nornir, kept: str) -> tuple[str, ...]:
     return next(hosts for hosts in names if kept in hosts)
 
 
-def with_kept_data(situation: Situation) -> Situation:
+def with_chosen_data(situation: Situation) -> Situation:
     """Return the situation with the operator's choice in its cluster, where the planner and the gate both see it."""
-    kept = situation.desired.get(KeptData).host
+    kept = situation.desired.get(ChosenData).host
     if situation.cluster.kept or kept not in {member.name for member in situation.cluster.members}:
         return situation
     return situation.expecting(replace(situation.given, kept=kept))
