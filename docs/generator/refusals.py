@@ -201,6 +201,7 @@ CODES: Final = {
         "restore.candidate": "One of the backups to choose from.",
         "restore.version": "`etcd_version` does not fit the release that wrote the data.",
         "restore.quota": "The database is too large for `etcd_quota_backend_bytes`.",
+        "restore.programs": "A host cannot run the tool that restores a snapshot.",
         "restore.space": "A host or the controller has too little space.",
         "restore.interrupted": "A restore or recovery is unfinished. Finish it first, or call it off.",
         "restore.irreversible": "The restored cluster may have acknowledged writes, so it cannot be called off.",

@@ -19,6 +19,7 @@ from nornir_etcd.etcd_client.connection import load_pem_file
 from nornir_etcd.etcd_client.route import connection_extras
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.encryption import EncryptionState
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.in_place import newest_tag, settings_as_found, settings_for_release
@@ -37,6 +38,7 @@ from nornir_etcd.plan.step import Plan
 from nornir_etcd.report.authority import authority_report
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import Finding
+from nornir_etcd.settings.addresses import image_tag
 from nornir_etcd.unknown import Maybe, Unknown
 
 
@@ -192,15 +194,16 @@ def with_host_details(cluster: Cluster, observation: ClusterObservation) -> Clus
     """
     states = [MemberState.of(member, observation.hosts[member.name]) for member in cluster.members]
     newest = newest_tag(states)
-    reported = None if version_or_none(newest) else newest_release(cluster_state(cluster, observation))
+    release = version_or_none(newest) or newest_release(cluster_state(cluster, observation))
     members = []
-    any_definition = next((state.active_definition for state in states if state.active_definition), "")
+    any_definition = next((state.last_definition for state in states if state.last_definition), "")
     for member, state in zip(cluster.members, states, strict=True):
         addresses = () if isinstance(state.host.sources, Unknown) else state.host.sources
         sources = tuple(address for address in addresses if address != member.address)
-        settings = settings_as_found(member, state.active_definition or any_definition, newest)
-        if reported is not None:
-            settings = settings_for_release(member, reported)
+        definition = state.last_definition or any_definition
+        settings = settings_as_found(member, definition, newest)
+        if release is not None and version_or_none(image_tag(image_of(definition))) is None:
+            settings = settings_for_release(member, release)
         members.append(replace(member, sources=sources, settings=settings))
     return replace(cluster, members=tuple(members))
 

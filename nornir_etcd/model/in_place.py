@@ -232,7 +232,7 @@ def newest_tag(members: Iterable[MemberState]) -> str:
     An interrupted upgrade may have left one member ahead. A service may also run a newer release than is on its disk.
     """
     tags = (
-        tag for member in members for tag in (image_tag(image_of(member.active_definition or "")), member.other_release)
+        tag for member in members for tag in (image_tag(image_of(member.last_definition or "")), member.other_release)
     )
     return max(tags, key=_release_sort_key, default="")
 

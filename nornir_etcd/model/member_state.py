@@ -78,6 +78,23 @@ class MemberState(Member):
         return next((host.texts[path] for path in (paths.definition, other, replaced) if path in host.texts), None)
 
     @property
+    def last_definition(self) -> str | None:
+        """The definition that starts etcd or, if a run has moved it aside to stop the member, the one that did."""
+        paths = self.paths
+        kept = (self.host.texts.get(path) for path in (paths.stopped, paths.other.stopped, paths.taken_out))
+        return self.active_definition or next(filter(None, kept), None)
+
+    def before_stop(self) -> MemberState:
+        """Return the member as it was before a restore or recovery moved its definition aside."""
+        host = self.host
+        path = self.paths.definition
+        kept = self.paths.stopped
+        if not self.lacks_definition or not host.has(kept) or kept not in host.texts:
+            return self
+        files = {**host.files, path: host.files[kept]}
+        return replace(self, host=replace(host, files=files, texts={**host.texts, path: host.texts[kept]}))
+
+    @property
     def key_owner(self) -> str:
         """The user who must be able to read the member's private keys.
 

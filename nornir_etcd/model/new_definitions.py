@@ -192,9 +192,11 @@ def definition_without_template(
         return ""
     if not member.paths.foreign:
         return None
+    member = member.before_stop()
     if member.definition is not None:
         return edited_in_place(member)
-    return None if member.is_moving else joining_definition(member, members, first_start)
+    siblings = [other.before_stop() for other in members]
+    return None if member.is_moving else joining_definition(member, siblings, first_start)
 
 
 def adapt_to_host(rendered: str, member: MemberState) -> str:

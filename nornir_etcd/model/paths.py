@@ -259,10 +259,18 @@ class Layout(NamedTuple):
 
     @property
     def texts(self) -> tuple[str, ...]:
-        """The files whose content an observation reads, besides the unit. None of them contains a secret."""
+        """The files whose content an observation reads, besides the units. None of them contains a secret."""
         ours = () if self.foreign else (f"{self.ca_dir}/{CERTIFICATE}",)
         starts = (self.pod, self.apiserver_manifest, self.former, self.other.former)
-        return tuple(dict.fromkeys((*self.certificates, *starts, *ours, *self.former_cas, self.divergence)))
+        stopped = (paths.stopped for paths in (self, self.other) if paths.definition == self.pod)
+        others = (self.taken_out, *ours, *self.former_cas, self.divergence)
+        return tuple(dict.fromkeys((*self.certificates, *starts, *stopped, *others)))
+
+    @property
+    def kept_units(self) -> tuple[str, ...]:
+        """The paths to which a unit is moved aside. An observation reads it there as if it were in its place."""
+        services = (paths for paths in (self, self.other) if paths.definition == self.unit)
+        return tuple(dict.fromkeys(path for paths in services for path in (paths.stopped, paths.cleared)))
 
     @property
     def certificates(self) -> tuple[str, ...]:

@@ -167,11 +167,12 @@ def with_stored_version(nr: Nornir, cluster: Cluster, observation: ClusterObserv
     (name, endpoint), *others = observation.endpoints.items()
     if others or not isinstance(endpoint.status, Unknown):
         return observation
-    version = run_on_hosts(nr, _read_stored_version, cluster=cluster)[name]
+    version = run_on_hosts(nr, read_stored_version, cluster=cluster)[name]
     return replace(observation, endpoints={name: endpoint._replace(cluster_version=version)})
 
 
-def _read_stored_version(task: Task, cluster: Cluster) -> Maybe[str]:
+def read_stored_version(task: Task, cluster: Cluster) -> Maybe[str]:
+    """Read the cluster's version, such as 3.5.0, from the database on the task's host; empty if it has none."""
     database = layout(cluster.member(task.host.name).settings).database
     read = partial(read_part, task.host, task.nornir.config, database, purpose="read the database")
     try:

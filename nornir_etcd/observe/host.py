@@ -99,7 +99,7 @@ def with_binary_as_image(host: HostObservation, member: Member) -> HostObservati
     if not (paths.foreign and paths.deploy_mode.uses_host_binaries) or isinstance(host.images, Unknown):
         return host
     state = MemberState.of(member, host)
-    settings = settings_as_found(member, state.active_definition, newest_tag([state]))
+    settings = settings_as_found(member, state.last_definition, newest_tag([state]))
     images = dict(host.images)
     if container and container.image_id and not state.other_release:  # Only a running binary has a digest.
         images[image_of(host.texts.get(paths.definition, "")) or settings.etcd_image] = container.image_id

@@ -5,13 +5,16 @@ from collections.abc import Callable
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.actions.work import StepWork, carries_out
+from nornir_etcd.apply.data.programs import copy_programs
 from nornir_etcd.apply.deployment.await_member import await_learner, await_member, await_restart, pull_image
 from nornir_etcd.apply.deployment.move import move_back, move_member
 from nornir_etcd.apply.deployment.take_out import put_manifest_back
 from nornir_etcd.apply.deployment.write import write_manifest
 from nornir_etcd.apply.restart import replace_manifest
+from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.model.definition import FirstStart
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.data.prerequisites import Prerequisites
 
 
 @carries_out(
@@ -21,8 +24,14 @@ from nornir_etcd.plan.actions import Action
     undo="none needed: an image that is not used does nothing",
 )
 def _pull_image(task: Task, work: StepWork) -> Result:
-    """Pull the expected image."""
-    pulled = pull_image(task, work.cluster)
+    """Pull the expected image. In a restore or recovery, a service gets the programs of another host that has them."""
+    prerequisites = work.desired.get(Prerequisites, default=Prerequisites())
+    if origin := prerequisites.host_with_programs(work.member, work.cluster.members):
+        release = parse_version(work.member.settings.etcd_version)
+        programs = prerequisites.of(work.cluster.member(origin)).programs_of(release)
+        pulled = copy_programs(task, work.cluster, work.hosts[origin], programs.values())
+    else:
+        pulled = pull_image(task, work.cluster)
     work.outcome.image_digests = pulled.result
     return pulled
 

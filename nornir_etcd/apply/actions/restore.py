@@ -29,6 +29,7 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.backup import BackupOptions
 from nornir_etcd.plan.data.disks import Recovery
 from nornir_etcd.plan.data.exchange import UnmovedHosts
+from nornir_etcd.plan.data.prerequisites import Commands, Prerequisites
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.signers.store import store_of
 
@@ -44,6 +45,10 @@ START_GAP_SECONDS = 0.5
 A starting member opens its peer port, but serves it only after it has asked its peers for their hashes. Two members
 that start together so wait for each other, for the same 7 s (InitialCheck in server/etcdserver/corrupt.go).
 """
+
+
+def _commands(work: StepWork) -> Commands:
+    return work.desired.get(Prerequisites, default=Prerequisites()).commands(work.member)
 
 
 def _stagger_start(task: Task, work: StepWork) -> None:
@@ -134,7 +139,8 @@ def _restore_data(task: Task, work: StepWork) -> Result:
     database = work.desired.get(UnpackedData).database
     if database is None:
         raise StepFailed("the backup was not fetched", remedy="run the same command again")
-    return restore_snapshot(task, work.cluster, work.restoration, database, work.report_progress, members)
+    tool = _commands(work).tool
+    return restore_snapshot(task, work.cluster, work.restoration, database, work.report_progress, members, tool)
 
 
 @carries_out(
@@ -277,7 +283,7 @@ def _keep_former_data(task: Task, work: StepWork) -> Result:
 )
 def _rebuild_data(task: Task, work: StepWork) -> Result:
     """Restore data from a member's own disk, after the quorum was lost."""
-    return recovery.rebuild_data(task, work.cluster, work.observation)
+    return recovery.rebuild_data(task, work.cluster, work.observation, _commands(work))
 
 
 @carries_out(

@@ -29,6 +29,7 @@ from nornir_etcd.model.state import initial_cluster
 from nornir_etcd.observe.database_sizes import read_database_sizes
 from nornir_etcd.plan.data.disks import recovery_token
 from nornir_etcd.plan.data.leftovers import room_remedy
+from nornir_etcd.plan.data.prerequisites import Commands
 from nornir_etcd.plan.data.restoration import REVISION_BUMP
 from nornir_etcd.ssh.deadline import UNTIL_STALLED, ProgressDeadline
 from nornir_etcd.ssh.download import read_part
@@ -48,13 +49,14 @@ REPLAY_SECONDS = (2, 4, 8, 16, 32, 64, 128)
 """Minimum time for etcd to apply WAL entries, per attempt. There are at most 100,000 (--snapshot-count of 3.5)."""
 
 
-def rebuild_data(task: Task, cluster: Cluster, observation: ClusterObservation) -> Result:
+def rebuild_data(task: Task, cluster: Cluster, observation: ClusterObservation, commands: Commands) -> Result:
     """Restore the data of the host's stopped member into a new folder, as a new single-member cluster.
 
     Args:
         task: the Nornir task.
         cluster: the host's cluster.
         observation: an observation with the end of the member's log.
+        commands: how the host runs etcd's programs.
 
     Raises:
         StepFailed: the log is not known or could not be replayed, or the database is damaged.
@@ -69,12 +71,12 @@ def rebuild_data(task: Task, cluster: Cluster, observation: ClusterObservation) 
     state = MemberState.of(member, observation.hosts[member.name])
     size = max(read_database_sizes(task, member))
     _copy_data(task, state, copy)
-    database = _replay_log(task, member, copy, disk.log.written, size)
+    database = _replay_log(task, member, commands.server, copy, disk.log.written, size)
     if not _has_revision_bump(member):
         # The revision is recorded first, because a resumed run skips this step once the restored folder exists.
         revision = _read_revision(task, database)
         write_to_host(task, [WriteFile(_revision_path(member, token), b"%d\n" % revision, 0o600, staging=copy)])
-    new = RestoreArguments(database, token, initial_cluster([state]), checksum=False)
+    new = RestoreArguments(database, token, initial_cluster([state]), checksum=False, tool=commands.tool)
     restoring = ProgressDeadline(seconds_to_restore(size))
     run(restore_script(member, new), deadline=restoring, purpose="restore the snapshot")
     removing = PUSH_DEADLINE_SECONDS + seconds_to_read(size)
@@ -117,12 +119,15 @@ def _copy_data(task: Task, member: MemberState, copy: str) -> None:
         raise error
 
 
-def _replay_log(task: Task, member: Member, copy: str, written: int, size: int) -> str:
+def _replay_log(  # noqa: PLR0913, PLR0917 - host, program and data
+    task: Task, member: Member, server: str, copy: str, written: int, size: int
+) -> str:
     """Apply the committed entries of a member's WAL to the copy of its data.
 
     Args:
         task: the Nornir task.
         member: the host's member.
+        server: the path or name of etcd.
         copy: path of the copy.
         written: index of the last committed entry that may change a key. If the database has it, etcd is not needed.
         size: the size of the database in bytes.
@@ -143,7 +148,7 @@ def _replay_log(task: Task, member: Member, copy: str, written: int, size: int) 
         return database
     limit = START_SECONDS + seconds_to_read(size)
     for seconds in REPLAY_SECONDS:
-        run(f"{functions}\n{_replay_call(member, copy, seconds, limit)}", deadline=limit + seconds + 60)
+        run(f"{functions}\n{_replay_call(member, server, copy, seconds, limit)}", deadline=limit + seconds + 60)
         _, reached = last_applied_entry(read)
         # The last entry may have changed nothing, like a transaction whose condition did not hold. Then etcd does not
         # save its index, and a replay makes no difference.
@@ -158,7 +163,7 @@ def _replay_log(task: Task, member: Member, copy: str, written: int, size: int) 
     )
 
 
-def _replay_call(member: Member, copy: str, seconds: int, limit: int) -> str:
+def _replay_call(member: Member, server: str, copy: str, seconds: int, limit: int) -> str:
     """Return the script that runs an isolated etcd on the copy: see `replay` in recovery.sh."""
     name = f"replay-{secrets.token_hex(4)}"
     runtime = member.deploy_mode.runtime
@@ -168,7 +173,7 @@ def _replay_call(member: Member, copy: str, seconds: int, limit: int) -> str:
     flags += [f"--listen-peer-urls={peer_url}", f"--advertise-client-urls={client_url}"]
     # A larger database loses nothing: etcd applies a committed write anyway, and raises no alarm without a leader.
     flags += [f"--quota-backend-bytes={member.settings.etcd_quota_backend_bytes}"]
-    command = runtime.run(member.settings.etcd_image, name, [copy], "etcd", *flags, isolated=True)
+    command = runtime.run(member.settings.etcd_image, name, [copy], server, *flags, isolated=True)
     supervision = supervision_script(copy, runtime.kill(name), afterwards="")  # The copy is the result.
     return f"{supervision}\n{shell_call('replay', command, str(seconds), str(limit))}"
 

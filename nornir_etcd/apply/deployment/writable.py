@@ -94,7 +94,7 @@ def _check_commands(member: MemberState, action: Action, text: str) -> Iterator[
         text = with_first_start(text, member, FirstStart(f"{member.etcd_name}={member.peer_url}", joining=True))
     files = rewritten_files(member, text)
     # The member starts with its previous definition, so only the manifest or unit itself is written.
-    if action is Action.START_RESTORED_MEMBER and paths.foreign:
+    if action is Action.START_RESTORED_MEMBER and paths.foreign and member.before_stop().has_definition:
         files = files[-1:]
     else:
         yield f"(\n:\n{require_changeable(member.deploy_mode).can_install(text)}\n)"

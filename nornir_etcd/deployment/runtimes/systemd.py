@@ -66,12 +66,17 @@ class Systemd(Runtime):
         return self.pods.load(path)
 
     def run(self, image: str, name: str, folders: Sequence[str], *words: str, isolated: bool = False) -> str:
-        """Return a command that runs a binary of the image's release as a transient scope, in the last of `folders`."""
+        """Return a command that runs a binary of the image's release as a transient scope, in the last of `folders`.
+
+        The first word is the binary's path, or a name to search for.
+        """
         tag = image.rpartition(":")[2]
         values = {"releases": RELEASES_FOLDER, "tag": tag, "release": parse_version(tag), "unit": self.unit}
         find = load_scripts(*IDENTITY, "deployment/runtimes/program.sh", **values)
         network = "yes" if isolated else ""
         scope = load_scripts("deployment/runtimes/scope.sh", name=name, directory=folders[-1], isolated=network)
+        if words[0].startswith("/"):
+            return shlex.join(["sh", "-c", scope, "sh", *words])
         program = f"program=$({shlex.join(['sh', '-c', find, words[0]])})"
         return f'{program} && {shlex.join(["sh", "-c", scope, "sh"])} "$program" {shlex.join(words[1:])}'
 

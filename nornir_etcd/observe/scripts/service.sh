@@ -127,17 +127,20 @@ each_file() (
 show_file() { heading "$1" cat "$1"; }
 # word_after PATTERN: prints the word behind the last match.
 word_after() { sed -nE "s/.*($1) *([^ ]+).*/\2/p" | tail -n 1; }
-# service UNIT: prints the unit with its drop-ins, its environment files, etcd's configuration file, and the release of
-# its binary. Only an etcd binary is run to get the release. A script is printed instead.
+# service UNIT [FILE]: prints the unit with its drop-ins, its environment files, etcd's configuration file, and the
+# release of its binary. FILE is where the unit is, if it was moved aside. Only an etcd binary is run to get the release.
+# A script is printed instead.
 service() {
     name=${1##*/}
+    heading "$1" cat "${2:-$1}"
+    set -- "${2:-$1}"
     spaces=$IFS
     IFS='
 '
     # shellcheck disable=SC2046 # one path on each line
     set -- "$1" $(drop_ins "$name")
     IFS=$spaces
-    for file; do show_file "$file"; done
+    for file; do [ "$file" = "$1" ] || show_file "$file"; done
     # An empty setting drops the files before it. systemd ignores a path that is not absolute, or is in quotes.
     environment=$(settings EnvironmentFile "$@" | named "$name" |
         awk '$0 == "" { files = "" } { gsub(/^-|\\/, "") } /^\// { files = files "\n" $0 } END { print files }')

@@ -104,6 +104,7 @@ class Survey(NamedTuple):
             limit=MAX_FILE_BYTES + 1,
             wrappers=" ".join(WRAPPERS),
             unit=paths.unit,
+            kept_units=" ".join(paths.kept_units),
             is_service="yes" if paths.deploy_mode.unit else "",
             user=paths.user,
             data=paths.data,
@@ -152,7 +153,7 @@ class Survey(NamedTuple):
             return HostObservation(
                 host=host, error=Unknown(f"{host}: the script that reads the host's state broke off")
             )
-        text_parts = {path: output[f"text:{path}"] for path in (*paths.texts, paths.unit)}
+        text_parts = {path: output[f"text:{path}"] for path in (*paths.texts, *paths.kept_units, paths.unit)}
         files = _file_states(output, paths)
         texts = {path: part.stdout for path, part in text_parts.items() if not part.code}
         uid = _user_id(output["uid"])

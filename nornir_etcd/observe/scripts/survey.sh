@@ -4,7 +4,7 @@
 # The other functions that `survey` calls are in the files beside this one.
 : "${token?}" "${observed?}" "${texts?}" "${limit?}" "${data?}" "${guard?}" "${wal_head?}" "${fifths?}" "${peers?}"
 : "${address?}" "${unit?}" "${user?}" "${removed?}" "${replaced?}" "${processes?}" "${facts?}"
-: "${is_unlisted?}" "${keys?}" "${follows_links?}" "${is_service?}"
+: "${is_unlisted?}" "${keys?}" "${follows_links?}" "${is_service?}" "${kept_units?}"
 
 # shellcheck disable=SC2034 # the other files read it
 newline='
@@ -147,8 +147,8 @@ read_files() {
     [ -z "$follows_links" ] || part behind behind
     ! needs keys || public_keys
     for path in $texts; do [ ! -f "$path" ] || part "text:$path" head -c "$limit" "$path"; done
+    for path in $kept_units "$unit"; do [ ! -f "$path" ] || part "text:$path" service "$unit" "$path"; done
     [ -f "$unit" ] || return 0
-    part "text:$unit" service "$unit"
     program=$(program "$unit" 2>/dev/null)
     part beside beside
     ! needs packages || part packages packages "$unit" "$program"

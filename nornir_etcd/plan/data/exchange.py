@@ -4,7 +4,7 @@ Both are the last resort, so they must work whatever another command has left un
 have the cluster's data, even on a host that is being removed, and each member keeps the deploy mode that it has.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -67,7 +67,7 @@ def _has_only_other_mode(member: MemberState) -> bool:
 
 
 def _other_mode(member: MemberState) -> str:
-    return DockerService.mode if docker_options(member.active_definition or "") else member.deploy_mode.other_mode
+    return DockerService.mode if docker_options(member.last_definition or "") else member.deploy_mode.other_mode
 
 
 def former_members(state: ClusterState) -> tuple[MemberState, ...]:
@@ -152,6 +152,36 @@ def unreadable_data(member: MemberState, data: Unknown) -> Refusal:
     """Return the refusal for a host whose data directory could not be read."""
     problem = f"{member.settings.etcd_data_dir} could not be read: {data.reason}"
     return Refusal("data.unreadable", member.name, problem, remedy="nothing is changed while its state is unclear")
+
+
+def foreign_files_refusals(member: MemberState) -> Iterator[Refusal]:
+    """Yield a refusal if a data directory has files that are not etcd's, beside which no member is started."""
+    data = member.data
+    if isinstance(data, Unknown) or data.state != "other":
+        return
+    if any(name.partition("/")[0] != "member" for name in data.content):
+        problem = f"{member.settings.etcd_data_dir} holds files that are not etcd's: {', '.join(data.content[:5])}"
+        yield Refusal("data.foreign", member.name, problem, remedy="empty it or set etcd_data_dir to another directory")
+
+
+def apiserver_refusals(member: MemberState) -> Iterator[Refusal]:
+    """Yield a refusal if the API server on a host could not be stopped and started again."""
+    apiserver = member.host.apiserver
+    if isinstance(apiserver, Unknown):
+        yield Refusal("apiserver.unknown", member.name, f"it is unknown whether an API server runs: {apiserver.reason}")
+    elif apiserver is not None and isinstance(apiserver.containers, Unknown):
+        problem = f"it could not be verified that its API server stops: {apiserver.containers.reason}"
+        yield Refusal("apiserver.unknown", member.name, problem)
+    elif apiserver is not None and apiserver.manifest is None and member.host.has(member.paths.apiserver_stopped):
+        return  # An interrupted run has moved its manifest away, and the kubelet is still stopping it.
+    elif apiserver is not None and (apiserver.manifest is None or isinstance(apiserver.manifest, Unknown)):
+        why = apiserver.manifest.reason if apiserver.manifest else f"it is not at {member.paths.apiserver_manifest}"
+        yield Refusal(
+            "apiserver.manifest",
+            member.name,
+            f"an API server runs, and its manifest cannot be read: {why}",
+            remedy="set etcd_apiserver_manifest",
+        )
 
 
 def previous_data_note(member: MemberState) -> str:

@@ -8,11 +8,12 @@ declared lost.
 For example, only a and b survive of five members. The log of a ends at term 7, index 900, and the log of b at term 8,
 index 880. Raft compares terms first, so b has the newest disk:
 
-1. All reachable API servers and members stop. The disks are then read again, because the logs may have grown.
-2. The log of b is replayed on a copy of its data. The result starts on b as a new single-member cluster.
-3. The writes at the end of that log are repeated. A leader may have acknowledged them before b learned of their commit.
-4. The data of a is set aside, and the other hosts join as learners (`plan.members`).
-5. Each API server starts again once the member on its host votes.
+1. Every host gets the programs and certificates that it will need (`recovery_hosts.py`).
+2. All reachable API servers and members stop. The disks are then read again, because the logs may have grown.
+3. The log of b is replayed on a copy of its data. The result starts on b as a new single-member cluster.
+4. The writes at the end of that log are repeated. A leader may have acknowledged them before b learned of their commit.
+5. The data of a is set aside, and the other hosts join as learners (`plan.members`).
+6. Each API server starts again once the member on its host votes.
 
 As in a restore, the names of folders and manifests show how far an interrupted run has come (`progress.py`).
 """
@@ -27,7 +28,6 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, restored_cluster_id
 from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data import exchange, progress
 from nornir_etcd.plan.data.disks import (
     Recovery,
@@ -37,14 +37,14 @@ from nornir_etcd.plan.data.disks import (
     startable_members,
 )
 from nornir_etcd.plan.data.progress import RECOVERY_TOKEN_PREFIX, replaced_tokens, replacement_work, restored_tokens
+from nornir_etcd.plan.data.recovery_hosts import plan_preparation, without_blank_hosts, without_hosts
 from nornir_etcd.plan.data.recovery_refusals import member_refusals, recovery_refusals
 from nornir_etcd.plan.data.restoration import Restoration
-from nornir_etcd.plan.deployment.images import pull_steps
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.member_data import judge_data, lacks_log
 from nornir_etcd.plan.members.planner import hosts_to_join, plan_members
 from nornir_etcd.plan.members.remedies import RESTORE_REMEDY
-from nornir_etcd.plan.step import Consent, Plan, Step, Waves, loss_consents, ordered_waves, steps
+from nornir_etcd.plan.step import Consent, Plan, Step, Waves, loss_consents, steps
 from nornir_etcd.unknown import Unknown
 
 
@@ -60,19 +60,12 @@ def rebuilt_member(state: ClusterState) -> MemberState | None:
 
 def plan_recovery(desired: DesiredState, state: ClusterState, store: StoreContent) -> Plan:
     """Plan to rebuild the cluster from the newest disk. After that, the other hosts join it."""
+    state = without_blank_hosts(state, desired.get(Recovery))
     if leftover := _plan_after_restore(state, desired.get(Recovery)):
         return leftover
     if state.member_list is not None:
         return _plan_completion(desired, state, store)
-    source = newest_disk(state, desired.get(Recovery))
-    before: Waves = ()
-    if source is not None:
-        scope = frozenset({source.member.name})
-        certificates = plan_certificates(desired._replace(scope=scope), state, store)
-        if certificates.refusals:
-            return Plan(refusals=certificates.refusals)
-        before = ordered_waves(certificates.issue, [pull_steps(state, scope), certificates.place])
-    return _plan_new_cluster(desired, state, source, before)
+    return _plan_new_cluster(desired, state, store)
 
 
 def _plan_after_restore(state: ClusterState, recovery: Recovery) -> Plan | None:
@@ -96,8 +89,8 @@ def _plan_after_restore(state: ClusterState, recovery: Recovery) -> Plan | None:
     return Plan(waves, again=True).noting(waves[-1], ["the unfinished restore is called off"])
 
 
-def _plan_new_cluster(desired: DesiredState, state: ClusterState, source: SourceDisk | None, before: Waves) -> Plan:
-    """Plan the remaining steps to a new single-member cluster. `before` prepares the host of the newest disk."""
+def _plan_new_cluster(desired: DesiredState, state: ClusterState, store: StoreContent) -> Plan:
+    """Plan the remaining steps to a new single-member cluster."""
     if (rebuilt := rebuilt_member(state)) is not None and _is_rebuilt(rebuilt):
         start = Step(rebuilt.name, Action.START_RESTORED_MEMBER, "to form a new cluster of one member")
         return Plan(waves=((start,),), again=True)
@@ -107,6 +100,7 @@ def _plan_new_cluster(desired: DesiredState, state: ClusterState, source: Source
         return Plan(waves=back, again=True)
     if refusals := tuple(dict.fromkeys(recovery_refusals(desired, state))):
         return Plan(refusals=refusals, final=True)
+    source = newest_disk(state, desired.get(Recovery))
     if source is None:
         return Plan(
             refusals=(
@@ -114,15 +108,17 @@ def _plan_new_cluster(desired: DesiredState, state: ClusterState, source: Source
             ),
             final=True,
         )
-    return _plan_rebuild(desired, state, source, before)
+    return _plan_rebuild(desired, state, store, source)
 
 
-def _plan_rebuild(desired: DesiredState, state: ClusterState, source: SourceDisk, before: Waves) -> Plan:
+def _plan_rebuild(desired: DesiredState, state: ClusterState, store: StoreContent, source: SourceDisk) -> Plan:
     """Plan to stop all members and API servers, and to rebuild the cluster from the newest disk."""
     member = source.member
-    readable = [host for host in state.members if host.host.error is None]
+    preparation = plan_preparation(desired, state, store, source)
+    if preparation.refusals:
+        return Plan(refusals=preparation.refusals)
     stopping = exchange.stop_cluster_waves(state, "the recovery", "to keep the old members from forming a quorum")
-    first = [wave for wave in (*before, *_clear_restore_waves(state), *stopping) if wave]
+    first = [wave for wave in (*preparation.waves, *_clear_restore_waves(state), *stopping) if wave]
     method = "to replay the log of"
     if source.disk.log.damage:
         method = "to restore only the database of"
@@ -131,20 +127,22 @@ def _plan_rebuild(desired: DesiredState, state: ClusterState, source: SourceDisk
     missing = _missing_writes(desired, state, source)
     if source.disk.log.damage and desired.get(Recovery).write_again:
         missing += " that could not be written again"
-    joining = [host.name for host in readable if host is not member]
     restoration = desired.find(Restoration)
     losses = restoration.losses if restoration else ()
     consequence = "; ".join((_consequence(desired, state, source), *(loss.reason for loss in losses)))
+    rebuilding = (
+        *(() if source.token in restored_tokens(member) else [(rebuild,)]),
+        (Step(member.name, Action.REPLACE_DATA, "to switch to the rebuilt data"),),
+        (start,),
+    )
+    horizon = len(first) or len(rebuilding)  # The logs may grow until all members have stopped.
+    if any(step.host == member.name and step.action is Action.PULL_IMAGE for wave in first for step in wave):
+        horizon = len(preparation.waves)  # The new programs must be seen to run before anything stops.
     return Plan(
-        waves=(
-            *first,
-            *(() if source.token in restored_tokens(member) else [(rebuild,)]),
-            (Step(member.name, Action.REPLACE_DATA, "to switch to the rebuilt data"),),
-            (start,),
-        ),
-        notes=(f"{' and '.join(joining)} would then join the new cluster",) if joining else (),
+        waves=(*first, *rebuilding, *preparation.joins),
+        notes=preparation.notes,
         again=True,
-        horizon=len(first) or None,  # The logs may grow until all members have stopped.
+        horizon=horizon,
         consents=(*loss_consents(state.name, losses), Consent("restore", state.name, consequence)),
         lasting=((start, f"{missing} were lost (number unknown)"),) if missing else (),
     )
@@ -172,8 +170,6 @@ def _restart_old_cluster(desired: DesiredState, state: ClusterState) -> Waves:
 def _plan_completion(desired: DesiredState, state: ClusterState, store: StoreContent) -> Plan:
     """Plan the steps after the new cluster has started: the other hosts join, and then their API servers start."""
     readable = [member for member in state.members if member.host.error is None]
-    scope = frozenset(member.name for member in readable)
-    joining_hosts = hosts_to_join(state, scope)
     rebuilt = rebuilt_member(state)
     kept = [host for host in exchange.readable_hosts(state) if host is not rebuilt and host.is_stopped]
     if rebuilt is None and any(map(state.owner_of_data, kept)):  # These are members of the cluster that serves.
@@ -195,6 +191,12 @@ def _plan_completion(desired: DesiredState, state: ClusterState, store: StoreCon
     # An API server may use only the member on its own host, and then cannot start until that member votes.
     if voting := [member for member in stopped if member.entry and not member.entry.is_learner]:
         return _start_apiservers(voting)
+    # A host that is named as lost may be unable to join. That must not hold up the others, so its turn comes last.
+    without_lost = without_hosts(state, {host.name for host in readable if not host.entry} & desired.get(Recovery).lost)
+    if hosts_to_join(without_lost, _readable_names(without_lost)):
+        state = without_lost
+    scope = _readable_names(state)
+    joining_hosts = hosts_to_join(state, scope)
     if not joining_hosts and not stopped:
         return Plan()
     joining = plan_members(desired._replace(scope=scope), state, store)
@@ -208,6 +210,10 @@ def _start_apiservers(members: Sequence[MemberState]) -> Plan:
 def _has_leftover_data(member: MemberState) -> bool:
     """Whether a host has a member's data, or only the database that etcd creates if it is restarted without any."""
     return member.has_data or (not isinstance(member.data, Unknown) and lacks_log(member.data))
+
+
+def _readable_names(state: ClusterState) -> frozenset[str]:
+    return frozenset(member.name for member in state.members if member.host.error is None)
 
 
 def _is_rebuilt(member: MemberState) -> bool:

@@ -18,11 +18,12 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.existing import CertificatePlan
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data import exchange, progress
+from nornir_etcd.plan.data.prerequisites import Prerequisites, program_steps, swap_refusals
 from nornir_etcd.plan.data.restoration import REVISION_BUMP, Restoration
 from nornir_etcd.plan.data.restore_ca import ca_step
 from nornir_etcd.plan.data.restore_notes import consequence, notes_beforehand
 from nornir_etcd.plan.data.restore_transfer import space_refusals, transfer_notes
-from nornir_etcd.plan.deployment import ansible_role, images, releases
+from nornir_etcd.plan.deployment import ansible_role, releases
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.member_changes import restored_quota_refusals
 from nornir_etcd.plan.quorum import runtime_refusal
@@ -113,9 +114,10 @@ def plan_restore(desired: DesiredState, state: ClusterState, store: StoreContent
     if refusals := (*certificates.refusals, *ansible_role.role_refusals(state)):
         # If the backup could not be unpacked, that may be why the controller lacks the CAs.
         return Plan(refusals=(*filter(None, [restoration.controller_refusal]), *refusals))
-    before = ordered_waves(
-        certificates.issue, [images.pull_steps(state, desired.scope), *certificates.copy_waves(state)]
-    )
+    prerequisites = desired.get(Prerequisites, default=Prerequisites())
+    restoring = _members_lacking_data(state, restoration.token)
+    programs = program_steps(state, prerequisites, starting=state.members, restoring=restoring)
+    before = ordered_waves(certificates.issue, [programs, *certificates.copy_waves(state)])
     planned = _plan_data(desired, state, restoration, before)
     return _with_cas(planned, new_ca) if new_ca and planned.steps else planned
 
@@ -134,7 +136,7 @@ def _plan_data(desired: DesiredState, state: ClusterState, restoration: Restorat
         return Plan(waves, notes=notes)
     in_place = _hosts_with_restored_data(state, restoration.token)
     replaced = [member for member in members if member.name not in in_place]
-    lacking = [member for member in replaced if restoration.token not in progress.restored_tokens(member)]
+    lacking = _members_lacking_data(state, restoration.token)
     if refusals := (*_refusals(desired, state, restoration, lacking), *space_refusals(lacking, restoration)):
         return Plan(refusals=refusals, notes=notes)
     notes += tuple(transfer_notes(lacking, restoration))
@@ -222,6 +224,13 @@ def _hosts_with_restored_data(state: ClusterState, token: str) -> set[str]:
     return {name for name, data in readable if data.cluster_id == cluster_id}
 
 
+def _members_lacking_data(state: ClusterState, token: str) -> list[MemberState]:
+    """Return the members whose hosts have yet to unpack the restored data."""
+    in_place = _hosts_with_restored_data(state, token)
+    replaced = (member for member in state.members if member.name not in in_place)
+    return [member for member in replaced if token not in progress.restored_tokens(member)]
+
+
 def _may_continue(state: ClusterState, token: str) -> bool:
     """Whether an interrupted restore can continue with its token.
 
@@ -277,31 +286,13 @@ def _refusals(
             )
     for member in state.members:
         yield from _host_refusals(member)
+    for member in lacking:
+        yield from swap_refusals(member, desired.get(Prerequisites, default=Prerequisites()))
 
 
 def _host_refusals(member: MemberState) -> Iterator[Refusal]:
-    data = member.data
-    apiserver = member.host.apiserver
-    if isinstance(data, Unknown):
-        yield exchange.unreadable_data(member, data)
-    elif data.state == "other" and not {"member"} >= {name.partition("/")[0] for name in data.content}:
-        names = ", ".join(data.content[:5])
-        yield Refusal(
-            "data.foreign",
-            member.name,
-            f"{member.settings.etcd_data_dir} holds files that are not etcd's: {names}",
-            remedy="empty it or set etcd_data_dir to another directory",
-        )
+    if isinstance(member.data, Unknown):
+        yield exchange.unreadable_data(member, member.data)
+    yield from exchange.foreign_files_refusals(member)
     yield from filter(None, [runtime_refusal(member)])
-    if isinstance(apiserver, Unknown):
-        yield Refusal("apiserver.unknown", member.name, f"it is unknown whether an API server runs: {apiserver.reason}")
-    elif apiserver is not None and apiserver.manifest is None and member.host.has(member.paths.apiserver_stopped):
-        return  # An interrupted run has moved its manifest away, and the kubelet is still stopping it.
-    elif apiserver is not None and (apiserver.manifest is None or isinstance(apiserver.manifest, Unknown)):
-        why = apiserver.manifest.reason if apiserver.manifest else f"it is not at {member.paths.apiserver_manifest}"
-        yield Refusal(
-            "apiserver.manifest",
-            member.name,
-            f"an API server runs, and its manifest cannot be read: {why}",
-            remedy="set etcd_apiserver_manifest",
-        )
+    yield from exchange.apiserver_refusals(member)

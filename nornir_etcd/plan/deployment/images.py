@@ -33,12 +33,11 @@ def pull_steps(state: ClusterState, hosts: frozenset[str]) -> tuple[Step, ...]:
 
 def _has_binaries(member: MemberState) -> bool:
     """Whether a service that another tool installed already has the binaries of the expected release."""
-    text = member.definition or ""
-    return (
-        member.deploy_mode.uses_host_binaries
-        and member.paths.foreign
-        and release_of(text) == str(parse_version(member.settings.etcd_version))
-    )
+    if not (member.deploy_mode.uses_host_binaries and member.paths.foreign):
+        return False
+    # The binaries stay on the host while a member is stopped or waits to join again, and its unit is kept aside.
+    text = member.before_stop().definition or member.host.texts.get(member.paths.cleared, "")
+    return release_of(text) == str(parse_version(member.settings.etcd_version))
 
 
 def image_digests(state: ClusterState) -> dict[str, frozenset[str]]:

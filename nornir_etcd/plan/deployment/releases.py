@@ -39,7 +39,7 @@ def present_version(member: MemberState) -> str:
         return member.status.version
     if not member.has_data:
         return ""
-    image = image_of(member.active_definition or "")
+    image = image_of(member.last_definition or "")
     tag = image.rpartition(":")[2]
     return tag if not image or version_or_none(tag) else f"the image {image}"
 

@@ -24,6 +24,7 @@ from nornir_etcd.engine.one_cluster import run_default_sequence
 from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.engine.progress import progress_callback
 from nornir_etcd.engine.situation import Situation
+from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import BackupDamaged, BackupError, InventoryError, NornirEtcdError, argument
 from nornir_etcd.model.backup_manifest import NEWEST, Backup, BackupManifest
 from nornir_etcd.model.cluster import Cluster
@@ -37,6 +38,8 @@ from nornir_etcd.observe.v2_keys import observe_v2_keys
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.access import restore_access_refusal
 from nornir_etcd.plan.data.abort import plan_abort
+from nornir_etcd.plan.data.prerequisites import Prerequisites
+from nornir_etcd.plan.data.present_release import is_release_known
 from nornir_etcd.plan.data.progress import backup_being_restored
 from nornir_etcd.plan.data.restoration import Restoration, RestoreTarget
 from nornir_etcd.plan.data.restore import data_to_restore, plan_restore, unpacked_restoration
@@ -46,6 +49,11 @@ from nornir_etcd.plan.instructions.data import restore_instructions
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.model import ClusterReport
+from nornir_etcd.runbooks.commands.prerequisites import (
+    expecting_installed_release,
+    expecting_present_images,
+    with_prerequisites,
+)
 from nornir_etcd.runbooks.commands.restore_keys import with_keys
 from nornir_etcd.runbooks.commands.restore_outcome import history_unless_reset, with_restore_outcome
 from nornir_etcd.ssh.frames import estimate_compressed_size
@@ -88,7 +96,7 @@ def restore_command(restore_source: RestoreSource, *, abort: bool) -> Command:
         return restoring._replace(plans=aborting, preflight=Preflight(access=None, checks=()))
     return restoring._replace(
         inputs=(restore_source,),
-        reads=(find_data_to_restore,),
+        reads=(find_data_to_restore, find_programs),
         preflight=Preflight(
             without_tls="with a backup that can be read, it prints the steps for you to take",
             access=restore_access_refusal,
@@ -132,6 +140,19 @@ def find_data_to_restore(situation: Situation) -> Situation:
             return replace(situation, blocked=(Refusal.of("restore.source", error).under(situation.cluster.name),))
         restoration = unpacked  # The hosts have the data, so its backup may be gone.
     return situation.with_inputs(choose(restoration))
+
+
+def find_programs(situation: Situation) -> Situation:
+    """Add the programs that the hosts have, and the release if no member shows it. A run looks only once."""
+    restoration = situation.desired.find(Restoration)
+    if restoration is None or situation.desired.find(Prerequisites) is not None:
+        return situation
+    hosts = [member.name for member in situation.cluster.members]
+    situation = with_prerequisites(expecting_present_images(situation), hosts, is_used_after_stop=False)
+    if is_release_known(situation.state):
+        return situation
+    saved_by = parse_version(restoration.manifest.etcd_version) if restoration.manifest else None
+    return expecting_installed_release(situation, saved_by, otherwise=saved_by)
 
 
 def _choice_refusals(situation: Situation) -> Iterator[Refusal]:

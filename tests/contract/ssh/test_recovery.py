@@ -13,6 +13,7 @@ from nornir_etcd.etcd.raft_log import RaftEntry
 from nornir_etcd.etcd_client.rpc import call_etcd
 from nornir_etcd.observe.disks import read_wal_folder
 from nornir_etcd.plan.data.disks import recovery_token
+from nornir_etcd.plan.data.prerequisites import usual_commands
 from tests.contract import lost_writes
 from tests.contract.clients import client_of, put
 from tests.contract.etcd_cluster import EtcdCluster
@@ -64,7 +65,13 @@ def test_what_clients_have_changed_in_the_new_cluster_stays(
         disk = disk._replace(log=replace(disk.log, uncommitted=entries))
         observation = deployed(1).observe()
         observation = replace(observation, hosts={node.name: observation.hosts["master-1"]}, disks={node.name: disk})
-        nr.run(rebuild_data, cluster=cluster, observation=observation, raise_on_error=True)
+        nr.run(
+            rebuild_data,
+            cluster=cluster,
+            observation=observation,
+            commands=usual_commands(cluster.members[0]),
+            raise_on_error=True,
+        )
         token = recovery_token(disk)
         old = (data / "member").rename(data / f"member.replaced-{token}")
         (data / f"member.restored-{token}").rename(data / "member")
