@@ -41,6 +41,7 @@ from nornir_etcd.deployment.files import service, unit
 from nornir_etcd.engine import leaving
 from nornir_etcd.engine.git import commit_of
 from nornir_etcd.etcd.digest import Digest
+from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import CommandFailed, HostUnreachable, StepFailed
 from nornir_etcd.model.backup_manifest import RestoreTestResult
 from nornir_etcd.model.exposure import Exposure
@@ -62,6 +63,7 @@ from nornir_etcd.observe import (
     old_data,
     other_etcds,
     peers,
+    prerequisites,
     restore_target,
     running,
     snapshots,
@@ -70,7 +72,9 @@ from nornir_etcd.observe import (
 )
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.data.prerequisites import HostPrerequisites, Program
 from nornir_etcd.plan.start.verdict import TrialResult
+from nornir_etcd.settings.addresses import image_tag
 from nornir_etcd.ssh import files, session
 from nornir_etcd.ssh.result import CompletedScript
 from nornir_etcd.ssh.run import run_script
@@ -320,7 +324,7 @@ class StandIns:
             disks.check_v2store: lambda *_, **__: True,
             disks._read_database_bytes: lambda *_, **__: 300 * 2**20,
             disks._read_disk: lambda task, **_: self.site.disks([task.host.name])[task.host.name],
-            disks._read_stored_version: self._stored_version,
+            disks.read_stored_version: self._stored_version,
             encryption.observe_encryption: lambda *_: None,
             exposure.observe_exposure: lambda *_, **__: Exposure((), is_complete=True),
             leaving._answers: lambda member: not self.site.hosts[member.name].is_off,
@@ -330,6 +334,7 @@ class StandIns:
             old_data.read_old_data: lambda *_, **__: NOT_SIMULATED,
             other_etcds.observe_other_etcds: lambda *_, **__: (),
             peers._query_unlisted: self._query_unlisted,
+            prerequisites.read_prerequisites: self._read_prerequisites,
             restore_target.read_restore_target: lambda *_, **__: NOT_SIMULATED,
             run_test_restore: _pass_test_restore,
             running.observe_running_change: lambda *_: None,
@@ -362,6 +367,13 @@ class StandIns:
     def _query_unlisted(self, _nr, _cluster, info):
         hosts = (host for host in self.site.hosts.values() if host.node.member.peer_url in info.peer_urls)
         return self.site.endpoint(next(hosts))
+
+    def _read_prerequisites(self, task, **_):
+        """Return the programs of each image on the host. Each host has its own architecture, so none copies them."""
+        name = task.host.name
+        releases = [parse_version(image_tag(image)) for image in self.site.hosts[name].node.images]
+        tools = ("etcd", "etcdutl", "etcdctl")
+        return HostPrerequisites(name, tuple(Program(tool, release, tool) for release in releases for tool in tools))
 
     def _stored_version(self, task, **_):
         data = self.site.hosts[task.host.name].data
