@@ -209,6 +209,7 @@ CODES: Final = {
         "recover.may_serve": "A member may still have a leader, or vote.",
         "recover.no_data": "No disk has usable data.",
         "recover.mixed_disks": "The disks belong to different clusters.",
+        "recover.possible": "The hosts that are not ready are not needed for the data. Name them with `--lost`.",
         "recover.no_member": "`--lost` names a host that is not a member.",
     },
 }

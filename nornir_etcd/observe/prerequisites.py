@@ -2,12 +2,13 @@
 
 import re
 import secrets
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 from nornir.core.task import Task
 
-from nornir_etcd.deployment.files.service import docker_options, executable_path, release_of
+from nornir_etcd.deployment.files.service import docker_image, docker_options, executable_path, release_of
+from nornir_etcd.deployment.runtimes import Runtime, runtime
 from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.deployment.runtimes.systemd import RELEASES_FOLDER
 from nornir_etcd.etcd.versions import parse_version, version_or_none
@@ -46,20 +47,32 @@ def read_prerequisites(task: Task, state: ClusterState, *, is_used_after_stop: b
 
 def _program_calls(member: MemberState, *, is_used_after_stop: bool) -> Iterator[str]:
     """Yield the lines of the script that look for programs: on the host for a service, or else in its image."""
-    if member.deploy_mode.uses_host_binaries:
-        yield shell_call("show_host_programs", _started_binary(member.last_definition or ""))
-        if not is_used_after_stop:
-            yield shell_call("show_running_programs", member.deploy_mode.unit)
+    definition = member.last_definition or ""
+    release = parse_version(member.settings.etcd_version)
+    images = member.host.images
+    # An image is only tried if the host has it, because Docker would pull it.
+    if not member.deploy_mode.uses_host_binaries:
+        if not isinstance(images, Unknown) and member.settings.etcd_image in images:
+            yield _image_calls(member.deploy_mode.runtime, member.settings.etcd_image, tools_of(release))
         return
-    image = member.settings.etcd_image
-    if isinstance(member.host.images, Unknown) or image not in member.host.images:
-        return  # Docker would pull it.
-    calls = []
-    for tool in tools_of(parse_version(member.settings.etcd_version)):
-        name = f"etcd-version-{secrets.token_hex(4)}"
-        command = member.deploy_mode.runtime.run(image, name, (), tool, "version")
-        calls.append(shell_call("show_image_program", tool, command))
-    yield " || ".join(calls)
+    on_host = [shell_call("show_host_programs", _started_binary(definition))]
+    if not is_used_after_stop:
+        on_host.append(shell_call("show_running_programs", member.deploy_mode.unit))
+    image = docker_image(definition)
+    if not image or release_of(definition) != str(release):
+        yield from on_host
+        return
+    has_image = f"{shell_call('docker', 'image', 'inspect', image)} >/dev/null 2>&1"
+    yield f"if {has_image} && {{ {_image_calls(runtime('docker'), image, tools_of(release))}; }}; then"
+    yield shell_call("echo", f"image {image}")
+    yield shell_call("echo", f"program etcd {release} 0 etcd")
+    yield from ("else", *on_host, "fi")
+
+
+def _image_calls(host_runtime: Runtime, image: str, tools: Sequence[str]) -> str:
+    """Return the command that tries the tools of an image until one of them runs."""
+    commands = (host_runtime.run(image, f"etcd-version-{secrets.token_hex(4)}", (), tool, "version") for tool in tools)
+    return " || ".join(shell_call("show_image_program", *call) for call in zip(tools, commands, strict=True))
 
 
 def _started_binary(definition: str) -> str:
@@ -81,6 +94,7 @@ def parse_prerequisites(text: str) -> HostPrerequisites:
     return HostPrerequisites(
         machine=rows.first("machine"),
         programs=tuple(programs),
+        docker_image=rows.first("image"),
         failure=rows.first("failure"),
         data_bytes=_sizes(rows, "data").get("", 0),
         database_bytes=_sizes(rows, "database").get("", 0),

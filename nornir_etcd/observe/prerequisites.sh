@@ -3,6 +3,7 @@
 # identity.sh. `member` is the folder `member` of the data directory. Each output line has a kind and a value:
 #   machine NAME: the host's architecture
 #   program NAME RELEASE BYTES PATH: one of etcd's programs; in an image, it has no size, and its name is its path
+#   image NAME: the image with these programs, if a service runs etcd with Docker
 #   failure TEXT: why no program of the image runs
 #   data KIB, database KIB: the size of all files that etcd reads, and that of the database alone
 #   copy KIB NAME: a copy of these files that an earlier recovery has made

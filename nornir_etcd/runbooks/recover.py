@@ -36,7 +36,10 @@ def recover(
     lost: Annotated[
         "str | Host | Iterable[str | Host]",
         Option(
-            "Hosts that are permanently lost, or whose disks must not be used.", "NAME,...", kind=str, read=parse_names
+            "Hosts that are lost, are not ready to join, or whose disks must not be used.",
+            "NAME,...",
+            kind=str,
+            read=parse_names,
         ),
     ] = (),
     keep: Keep = None,
@@ -50,10 +53,10 @@ def recover(
     """Rebuild a cluster that has permanently lost its quorum.
 
     Uses the newest disk that is left, to lose as little as possible. Damaged and divergent data is not used. Reads the
-    raft log on every disk, stops all members, applies the log to a copy of the newest data, and starts that copy as a
-    new cluster. The last writes in the log are repeated there, and the other hosts join it. The old data is kept. If
-    the new cluster does not start, the previous state is put back. To continue an interrupted recovery, run the same
-    command again.
+    raft log on every disk, prepares all hosts, stops all members, applies the log to a copy of the newest data, and
+    starts that copy as a new cluster. The last writes in the log are repeated there, and the other hosts join it. The
+    old data is kept. If the new cluster does not start, the previous state is put back. To continue an interrupted
+    recovery, run the same command again.
 
     If enough members still have their data, start them instead: then nothing is lost.
     """

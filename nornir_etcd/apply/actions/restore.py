@@ -139,8 +139,8 @@ def _restore_data(task: Task, work: StepWork) -> Result:
     database = work.desired.get(UnpackedData).database
     if database is None:
         raise StepFailed("the backup was not fetched", remedy="run the same command again")
-    tool = _commands(work).tool
-    return restore_snapshot(task, work.cluster, work.restoration, database, work.report_progress, members, tool)
+    commands = _commands(work)
+    return restore_snapshot(task, work.cluster, work.restoration, database, work.report_progress, members, commands)
 
 
 @carries_out(

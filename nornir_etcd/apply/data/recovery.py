@@ -71,14 +71,14 @@ def rebuild_data(task: Task, cluster: Cluster, observation: ClusterObservation, 
     state = MemberState.of(member, observation.hosts[member.name])
     size = max(read_database_sizes(task, member))
     _copy_data(task, state, copy)
-    database = _replay_log(task, member, commands.server, copy, disk.log.written, size)
+    database = _replay_log(task, member, commands, copy, disk.log.written, size)
     if not _has_revision_bump(member):
         # The revision is recorded first, because a resumed run skips this step once the restored folder exists.
         revision = _read_revision(task, database)
         write_to_host(task, [WriteFile(_revision_path(member, token), b"%d\n" % revision, 0o600, staging=copy)])
-    new = RestoreArguments(database, token, initial_cluster([state]), checksum=False, tool=commands.tool)
+    new = RestoreArguments(database, token, initial_cluster([state]), checksum=False)
     restoring = ProgressDeadline(seconds_to_restore(size))
-    run(restore_script(member, new), deadline=restoring, purpose="restore the snapshot")
+    run(restore_script(member, new, commands), deadline=restoring, purpose="restore the snapshot")
     removing = PUSH_DEADLINE_SECONDS + seconds_to_read(size)
     run(shell_call("rm", "-rf", copy), deadline=removing, purpose="remove the copy of the data")
     return Result(task.host, changed=True, result=restored_folder(member, token))
@@ -120,14 +120,14 @@ def _copy_data(task: Task, member: MemberState, copy: str) -> None:
 
 
 def _replay_log(  # noqa: PLR0913, PLR0917 - host, program and data
-    task: Task, member: Member, server: str, copy: str, written: int, size: int
+    task: Task, member: Member, commands: Commands, copy: str, written: int, size: int
 ) -> str:
     """Apply the committed entries of a member's WAL to the copy of its data.
 
     Args:
         task: the Nornir task.
         member: the host's member.
-        server: the path or name of etcd.
+        commands: how the host runs etcd.
         copy: path of the copy.
         written: index of the last committed entry that may change a key. If the database has it, etcd is not needed.
         size: the size of the database in bytes.
@@ -148,7 +148,7 @@ def _replay_log(  # noqa: PLR0913, PLR0917 - host, program and data
         return database
     limit = START_SECONDS + seconds_to_read(size)
     for seconds in REPLAY_SECONDS:
-        run(f"{functions}\n{_replay_call(member, server, copy, seconds, limit)}", deadline=limit + seconds + 60)
+        run(f"{functions}\n{_replay_call(member, commands, copy, seconds, limit)}", deadline=limit + seconds + 60)
         _, reached = last_applied_entry(read)
         # The last entry may have changed nothing, like a transaction whose condition did not hold. Then etcd does not
         # save its index, and a replay makes no difference.
@@ -163,17 +163,17 @@ def _replay_log(  # noqa: PLR0913, PLR0917 - host, program and data
     )
 
 
-def _replay_call(member: Member, server: str, copy: str, seconds: int, limit: int) -> str:
+def _replay_call(member: Member, commands: Commands, copy: str, seconds: int, limit: int) -> str:
     """Return the script that runs an isolated etcd on the copy: see `replay` in recovery.sh."""
     name = f"replay-{secrets.token_hex(4)}"
-    runtime = member.deploy_mode.runtime
+    runtime = commands.runtime
     client_url = "http://127.0.0.1:2379"
     peer_url = "http://127.0.0.1:2380"
     flags = [f"--name={member.etcd_name}", f"--data-dir={copy}", "--logger=zap", f"--listen-client-urls={client_url}"]
     flags += [f"--listen-peer-urls={peer_url}", f"--advertise-client-urls={client_url}"]
     # A larger database loses nothing: etcd applies a committed write anyway, and raises no alarm without a leader.
     flags += [f"--quota-backend-bytes={member.settings.etcd_quota_backend_bytes}"]
-    command = runtime.run(member.settings.etcd_image, name, [copy], server, *flags, isolated=True)
+    command = runtime.run(commands.image, name, [copy], commands.server, *flags, isolated=True)
     supervision = supervision_script(copy, runtime.kill(name), afterwards="")  # The copy is the result.
     return f"{supervision}\n{shell_call('replay', command, str(seconds), str(limit))}"
 

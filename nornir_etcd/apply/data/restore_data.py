@@ -11,14 +11,13 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.data.host_files import is_ca_file
 from nornir_etcd.apply.data.unpacked import SnapshotUpload
-from nornir_etcd.deployment.modes import deploy_mode_of
 from nornir_etcd.etcd.durations import seconds_to_read
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.images.provide import read_platform
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.paths import RESTORED_INFIX, layout
-from nornir_etcd.plan.data.prerequisites import usual_commands
+from nornir_etcd.plan.data.prerequisites import Commands, usual_commands
 from nornir_etcd.plan.data.restoration import REVISION_BUMP, Restoration
 from nornir_etcd.settings.problems import short_repr
 from nornir_etcd.signers import private_files
@@ -71,7 +70,7 @@ def restore_snapshot(  # noqa: PLR0913, PLR0917 - host, data and the new cluster
     source: SnapshotUpload,
     report_progress: Callable[[int, int], None],
     members: str,
-    tool: str,
+    commands: Commands,
 ) -> Result:
     """Send the snapshot to the host, and restore it beside the present data. Interrupted uploads are resumed.
 
@@ -82,7 +81,7 @@ def restore_snapshot(  # noqa: PLR0913, PLR0917 - host, data and the new cluster
         source: its database.
         report_progress: called with the bytes of the database that were sent, and their total.
         members: the value of --initial-cluster.
-        tool: the path or name of the program that restores it.
+        commands: how the host runs etcd's tool.
 
     Raises:
         BackupError: the snapshot cannot be read, or has the wrong byte order for the host.
@@ -100,8 +99,8 @@ def restore_snapshot(  # noqa: PLR0913, PLR0917 - host, data and the new cluster
     path = upload(
         host, config, source, room=size, purpose=purpose, report_progress=lambda done: report_progress(done, size)
     )
-    new = RestoreArguments(path, token, members, restoration.bump, checksum=bool(source.own_checksum), tool=tool)
-    script = restore_script(member, new)
+    new = RestoreArguments(path, token, members, restoration.bump, checksum=bool(source.own_checksum))
+    script = restore_script(member, new, commands)
     deadline = seconds_to_restore(size)
     use_upload(host, config, source, script, deadline=deadline, purpose=purpose, own_checksum=source.own_checksum)
     folder = restored_folder(member, token)
@@ -140,7 +139,6 @@ class RestoreArguments(NamedTuple):
         bump: by how much the revision is raised, if the release can do that.
         checksum: whether the file ends with its SHA-256, as snapshots do. The `db` file of a data directory does not:
             then the tool first checks all of its pages.
-        tool: the path or name of that program on the host or in its image; if empty, the release's usual one.
     """
 
     snapshot: str
@@ -148,7 +146,6 @@ class RestoreArguments(NamedTuple):
     initial_cluster: str
     bump: int = REVISION_BUMP
     checksum: bool = True
-    tool: str = ""
 
 
 def seconds_to_restore(size: int) -> int:
@@ -161,17 +158,18 @@ def restored_folder(member: Member, token: str) -> str:
     return f"{layout(member.settings).guard}{RESTORED_INFIX}{token}"
 
 
-def restore_script(member: Member, new: RestoreArguments) -> str:
+def restore_script(member: Member, new: RestoreArguments, commands: Commands | None = None) -> str:
     """Return the script that restores a snapshot into a new folder in the host's data directory.
 
-    The present data and etcd are not touched. The script runs the tool of the member's image, which must be on the
-    host. It does nothing if the folder is there already: it is only renamed to its final name when it is complete.
+    The present data and etcd are not touched. Without `commands`, the script runs the usual tool of the member's
+    image. It does nothing if the folder is there already: it is only renamed to its final name when it is complete.
     """
+    commands = commands or usual_commands(member)
     settings = member.settings
     version = parse_version(member.settings.etcd_version)
     name = f"restoring-{secrets.token_hex(4)}"
     staging = f"{settings.etcd_data_dir}/.{name}"
-    tool = [new.tool or usual_commands(member).tool, "snapshot"]
+    tool = [commands.tool, "snapshot"]
     flags = [f"--data-dir={staging}/data", f"--name={member.etcd_name}", f"--initial-cluster={new.initial_cluster}"]
     entries = (entry.partition("=") for entry in new.initial_cluster.split(","))
     peer_urls = ",".join(url for etcd_name, _, url in entries if etcd_name == member.etcd_name)
@@ -180,9 +178,9 @@ def restore_script(member: Member, new: RestoreArguments) -> str:
         flags.append("--skip-hash-check")
     if has_feature(version, BUMP_REVISION):
         flags += [f"--bump-revision={new.bump}", "--mark-compacted"]
-    image = settings.etcd_image
+    image = commands.image
     folders = (posixpath.dirname(new.snapshot), staging)
-    run = deploy_mode_of(settings).runtime.run
+    run = commands.runtime.run
     restore = run(image, name, folders, *tool, "restore", new.snapshot, *flags)
     check = "" if new.checksum else run(image, f"{name}-check", folders, *tool, "status", new.snapshot)
     paths = {"made": restored_folder(member, new.token), "staging": staging, "snapshot": new.snapshot}

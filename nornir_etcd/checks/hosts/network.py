@@ -25,6 +25,8 @@ def check_ports(check: Check, member: MemberState) -> Finding:
         **{f"{listener.port} {listener.address}": listening_process(listener) for listener in listeners}
     )
     foreign = foreign_listeners(listeners, host.containers)
+    if member.deploy_mode.is_in_container and host.process:  # Its cgroup is that of the container, not of the unit.
+        foreign = [listener for listener in foreign if listener.pid != host.process.pid]
     if member.name in check.state.healthy:
         # A healthy member owns its ports, even if its process's cgroup does not contain the container's name. Verify
         # reports other processes that are certainly not etcd. They do not prevent a plan.

@@ -177,6 +177,12 @@ def docker_options(text: str) -> str:
     return unit.without_comments(text).partition(_DOCKER_RUN)[2] if _DOCKER_RUN in text else ""
 
 
+def docker_image(text: str) -> str:
+    """Return the image that a service runs with Docker; empty if it runs none, or the definition does not show it."""
+    match = re.search(rf"""(?<![^\s"'])\w[\w.:/-]*{_DOCKER_IMAGE}[\w.-]*""", docker_options(text))
+    return match[0] if match else ""
+
+
 def has_host_network(text: str) -> bool:
     """Whether etcd runs on the host itself, or in a container with the host's network."""
     options = docker_options(text)

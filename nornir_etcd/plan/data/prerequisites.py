@@ -10,6 +10,7 @@ installed again: b gets copies of the binaries of a.
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from nornir_etcd.deployment.runtimes import Runtime, runtime
 from nornir_etcd.etcd.versions import Version, parse_version
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.member_state import MemberState
@@ -40,6 +41,7 @@ class HostPrerequisites(NamedTuple):
     Attributes:
         machine: the host's architecture, as `uname -m` prints it.
         programs: a service's programs of any release, or the tool in a static Pod's image. The unit's own come first.
+        docker_image: the image that has the programs, if a service runs etcd with Docker; otherwise empty.
         failure: why a tool of the image does not run; empty if all that were tried do.
         data_bytes: the size of the database, the raft snapshots and the WAL together.
         database_bytes: the size of the database.
@@ -49,6 +51,7 @@ class HostPrerequisites(NamedTuple):
 
     machine: str = ""
     programs: tuple[Program, ...] = ()
+    docker_image: str = ""
     failure: str = ""
     data_bytes: int = 0
     database_bytes: int = 0
@@ -61,15 +64,17 @@ class HostPrerequisites(NamedTuple):
 
 
 class Commands(NamedTuple):
-    """The paths or names by which a host runs etcd, and the tool that restores a snapshot."""
+    """The paths or names by which a host runs etcd, and the tool that restores a snapshot. Both are in `image`."""
 
+    runtime: Runtime
+    image: str
     server: str
     tool: str
 
 
 def usual_commands(member: Member) -> Commands:
     """Return the names of the programs in a complete release."""
-    return Commands("etcd", tools_of(_release(member))[0])
+    return Commands(member.deploy_mode.runtime, member.settings.etcd_image, "etcd", tools_of(_release(member))[0])
 
 
 class Prerequisites(NamedTuple):
@@ -87,14 +92,17 @@ class Prerequisites(NamedTuple):
         usual = usual_commands(member)
         server = self.of(member).programs_of(_release(member)).get(usual.server)
         tool = self._tool(member, _release(member))
-        return Commands(server.path if server else usual.server, tool.path if tool else usual.tool)
+        if image := self.of(member).docker_image:
+            usual = usual._replace(runtime=runtime("docker"), image=image)
+        return usual._replace(server=server.path if server else usual.server, tool=tool.path if tool else usual.tool)
 
     def host_with_programs(self, member: Member, members: Sequence[Member]) -> str:
         """Return the host from which a service gets its programs; empty for etcd_programs or the registry."""
         if not member.deploy_mode.uses_host_binaries or member.settings.etcd_programs:
             return ""
         release = _release(member)
-        alike = (other for other in members if self.of(other).machine == self.of(member).machine)
+        with_binaries = (other for other in members if not self.of(other).docker_image)
+        alike = (other for other in with_binaries if self.of(other).machine == self.of(member).machine)
         complete = (other for other in alike if "etcd" in self.of(other).programs_of(release))
         return next((other.name for other in complete if self._tool(other, release)), "")
 
@@ -136,7 +144,8 @@ def program_steps(
         restoring: those among them whose hosts run the tool that restores a snapshot.
         replays: whether these hosts also run etcd on a copy of their data.
     """
-    reasons = {step.host: step.reason for step in pull_steps(state, frozenset(member.name for member in starting))}
+    hosts = frozenset(member.name for member in starting if not _starts_hidden_binary(member, prerequisites))
+    reasons = {step.host: step.reason for step in pull_steps(state, hosts)}
     for member in restoring:
         if missing := prerequisites.missing_programs(member, needs_server=replays):
             reasons.setdefault(member.name, f"the host has no {' and no '.join(missing)} of {_release(member)}")
@@ -149,6 +158,12 @@ def program_steps(
     return tuple(planned)
 
 
+def _starts_hidden_binary(member: MemberState, prerequisites: Prerequisites) -> bool:
+    """Whether a script starts an adopted service, so that only its host shows that it has etcd of the release."""
+    is_hidden = member.paths.foreign and bool(member.before_stop().hidden_by)
+    return is_hidden and "etcd" in prerequisites.of(member).programs_of(_release(member))
+
+
 def swap_refusals(member: MemberState, prerequisites: Prerequisites) -> Iterator[Refusal]:
     """Yield why a host could not restore a snapshot, or could not put the result in place of its data."""
     host = prerequisites.hosts.get(member.name, HostPrerequisites())
@@ -156,7 +171,7 @@ def swap_refusals(member: MemberState, prerequisites: Prerequisites) -> Iterator
         problem = f"it is unknown whether etcd's programs run there: {host.reason.removeprefix(f'{member.name}: ')}"
         yield Refusal("restore.programs", member.name, problem, remedy="run the same command again")
         return
-    if host.failure and not host.programs:
+    if host.failure and not host.programs and not member.deploy_mode.uses_host_binaries:
         problem = f"{usual_commands(member).tool} of {member.settings.etcd_image} does not run: {host.failure}"
         remedy = f"check that {member.settings.container_runtime} can run that image outside of a Pod"
         yield Refusal("restore.programs", member.name, problem, remedy=remedy)

@@ -51,7 +51,8 @@ def with_way_past_hosts(planner: Planner, required: Preflight, progress: Cluster
     joining = {member.name for member in joining_members(state, source)} - recovery.lost
     failed = [step for step in progress.applied.steps if step.status is StepStatus.FAILED]
     if failed and all(step.host in joining and step.action in _PREPARING_ACTIONS for step in failed):
-        progress.applied.add_details(_advice(recovery, {step.host for step in failed}), progress.applied.failed_index)
+        possible = _possible_refusal("", recovery, {step.host for step in failed})
+        progress.applied.add_details(str(possible), progress.applied.failed_index)
         return progress
     refusals = progress.plan.refusals
     shared = [refusal for refusal in refusals if refusal.host not in joining]
@@ -64,13 +65,14 @@ def with_way_past_hosts(planner: Planner, required: Preflight, progress: Cluster
     for host in sorted(joining - {refusal.host for refusal in refusals}):
         if (fewer := hosts - {host}) and is_possible_without(fewer):
             hosts = fewer
-    advised = (refusals[0].with_remedy(_advice(recovery, hosts)), *refusals[1:])
-    return replace(progress, plan=progress.plan._replace(refusals=advised))
+    possible = _possible_refusal(state.name, recovery, hosts)
+    return replace(progress, plan=progress.plan._replace(refusals=(*refusals, possible)))
 
 
-def _advice(recovery: Recovery, hosts: Collection[str]) -> str:
+def _possible_refusal(cluster: str, recovery: Recovery, hosts: Collection[str]) -> Refusal:
     names = ",".join(sorted(recovery.lost.union(hosts)))
-    return f"or pass {argument('lost')} {names} to rescue the data without waiting for {' and '.join(sorted(hosts))}"
+    problem = f"the data can be rescued without {' and '.join(sorted(hosts))}"
+    return Refusal("recover.possible", cluster, problem, remedy=f"pass {argument('lost')} {names} to do that first")
 
 
 def _is_possible_without(
