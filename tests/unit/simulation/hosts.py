@@ -232,7 +232,7 @@ class Host:
         files |= {path: FileState("file", 0o600, "0:0", mtime=mtime) for path, (_, mtime) in self.files.items()}
         if paths.definition in self.files:
             files[paths.manifests] = FileState("directory", 0o700, "0:0")
-        readable = {*paths.texts, paths.unit}
+        readable = {*paths.texts, *paths.kept_units, paths.unit}
         texts = node.observed_texts() | {path: text for path, (text, _) in self.files.items() if path in readable}
         containers = ()
         listeners = ()
