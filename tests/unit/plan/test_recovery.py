@@ -71,6 +71,7 @@ def test_everything_stops_before_the_newest_disk_becomes_a_new_cluster() -> None
         ("rebuild-data", 1),
         ("replace-data", 1),
         ("start-restored-member", 1),
+        *[("add-learner", 1), ("start-learner", 1), ("promote-member", 1)] * 2,
     ]
     assert (found.again, found.horizon) == (True, 1)
     (consent,) = found.consents
