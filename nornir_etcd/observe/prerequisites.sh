@@ -55,7 +55,8 @@ show_data() {
     [ ! -L "$member" ] || echo 'fixed link'
     [ "$(stat -c %d "$member")" = "$(stat -L -c %d "${member%/*}")" ] || echo 'fixed mount'
     echo "database $(du -kL "$member/snap/db" | cut -f 1)"
-    echo "data $(du -ckL "$member"/snap/db "$member"/snap/*.snap "$member"/snap/*.snap.db "$member"/wal/*.wal | tail -n 1 | cut -f 1)"
+    set -- "$member"/snap/db "$member"/snap/*.snap "$member"/snap/*.snap.db "$member"/wal/*.wal
+    echo "data $(du -ckL "$@" | tail -n 1 | cut -f 1)"
     for copy in "${member%/*}"/.replay-*; do
         [ ! -d "$copy" ] || echo "copy $(du -sk "$copy" | cut -f 1) ${copy##*/}"
     done

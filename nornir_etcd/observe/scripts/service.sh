@@ -128,8 +128,8 @@ show_file() { heading "$1" cat "$1"; }
 # word_after PATTERN: prints the word behind the last match.
 word_after() { sed -nE "s/.*($1) *([^ ]+).*/\2/p" | tail -n 1; }
 # service UNIT [FILE]: prints the unit with its drop-ins, its environment files, etcd's configuration file, and the
-# release of its binary. FILE is where the unit is, if it was moved aside. Only an etcd binary is run to get the release.
-# A script is printed instead.
+# release of its binary. FILE is where the unit is, if it was moved aside. Only an etcd binary is run to get the
+# release. A script is printed instead.
 service() {
     name=${1##*/}
     heading "$1" cat "${2:-$1}"

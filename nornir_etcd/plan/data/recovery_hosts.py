@@ -18,7 +18,6 @@ from nornir_etcd.model.observation import HostObservation
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.pki.store_content import StoreContent
-from nornir_etcd.plan import guards
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data import exchange, progress
@@ -94,12 +93,6 @@ def _late_notes(state: ClusterState, prerequisites: Prerequisites, late: Sequenc
         yield f"{' and '.join(member.name for member in late)} would then join the new cluster, if possible"
     for step in program_steps(state, prerequisites, starting=late, restoring=()):
         yield f"{step.host}: before it joins, it needs the step {step.action}: {step.reason}"
-
-
-def unknown_start_of_needed_hosts(desired: DesiredState, state: ClusterState) -> list[Refusal]:
-    """Refuse what `guards.unknown_start_of_cluster` refuses, except that a lost host needs no definition."""
-    scope = desired.scope - desired.get(Recovery).lost
-    return guards.unknown_start_of_cluster(desired._replace(scope=scope), state)
 
 
 def without_blank_hosts(state: ClusterState, recovery: Recovery) -> ClusterState:

@@ -44,7 +44,8 @@ def expecting_installed_release(
         otherwise: the release to use if the programs do not show one.
     """
     state = situation.state
-    release = installed_release(situation.desired.get(Prerequisites), state, written_by) or otherwise
+    prerequisites = situation.desired.get(Prerequisites, default=Prerequisites())
+    release = installed_release(prerequisites, state, written_by) or otherwise
     if release is None:
         return replace(situation, blocked=unknown_release_refusals(state, written_by))
     return situation.expecting(with_release(state, release))

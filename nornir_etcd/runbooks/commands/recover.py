@@ -23,7 +23,6 @@ from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
 from nornir_etcd.plan.data.disks import Recovery, disk_lines, newest_disk
 from nornir_etcd.plan.data.present_release import KeptRelease, is_release_known, with_release
 from nornir_etcd.plan.data.recovery import plan_recovery, rebuilt_member
-from nornir_etcd.plan.data.recovery_hosts import unknown_start_of_needed_hosts
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.data.v2_loss import v2_losses
 from nornir_etcd.plan.deployment import releases
@@ -36,7 +35,11 @@ from nornir_etcd.runbooks.commands.prerequisites import (
     expecting_present_images,
     with_prerequisites,
 )
-from nornir_etcd.runbooks.commands.recover_without import check_needed_hosts, with_way_past_hosts
+from nornir_etcd.runbooks.commands.recover_without import (
+    check_needed_hosts,
+    unknown_start_of_needed_hosts,
+    with_way_past_hosts,
+)
 from nornir_etcd.unknown import Unknown
 
 

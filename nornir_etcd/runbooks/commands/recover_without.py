@@ -10,6 +10,8 @@ from nornir_etcd.engine.preflight import Preflight, Readiness, run_preflight
 from nornir_etcd.engine.situation import ClusterProgress, Situation
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.plan import guards
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.disks import Recovery, newest_disk
 from nornir_etcd.plan.data.recovery import rebuilt_member
@@ -24,6 +26,12 @@ _IMAGE_CODE = "preflight.image"
 _SHARED_CODES = (_IMAGE_CODE, "ca.")
 """How the codes of those refusals begin that name the cluster, although the needs of one host may cause them."""
 _PREPARING_ACTIONS = {Action.ISSUE_CERTIFICATE, Action.PULL_IMAGE, Action.PLACE_FILES, Action.PLACE_APISERVER_FILES}
+
+
+def unknown_start_of_needed_hosts(desired: DesiredState, state: ClusterState) -> list[Refusal]:
+    """Refuse what `guards.unknown_start_of_cluster` refuses, except that a lost host needs no definition."""
+    scope = desired.scope - desired.get(Recovery).lost
+    return guards.unknown_start_of_cluster(desired._replace(scope=scope), state)
 
 
 def check_needed_hosts(facts: ClusterFacts, desired: DesiredState, planned: Plan) -> Readiness:
