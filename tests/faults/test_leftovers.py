@@ -65,8 +65,8 @@ def test_a_recovery_names_them_and_does_not_copy_them(workspace: Workspace, faul
         workspace.lab.run(node, "find /var/lib/etcd -mindepth 1 -delete")
     fill_with_leftovers(workspace, faults)
     words = ("recover", "--confirm", "example", "--set", "etcd_free_data_bytes=1")
-    (step,) = workspace.run(*words).steps("rebuild-data")
-    assert DELETE in step["error"]
+    (refusal,) = workspace.run(*words).cluster["refusals"]
+    assert DELETE in refusal
     workspace.lab.run("node-2", f"rm {SNAP}/tmp456")
     run = workspace.run(*words)
     assert run.code == 0, run.out
