@@ -10,7 +10,7 @@ from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.instructions.deployment import flag_instructions
 from nornir_etcd.plan.instructions.etcdctl import ControllerFiles, etcdctl_on_controller
 from nornir_etcd.plan.instructions.members import membership_instructions, replacement_instructions, with_move_commands
-from nornir_etcd.plan.members.remedies import cannot_regain_quorum, quorum_remedy
+from nornir_etcd.plan.remedies import cannot_regain_quorum, quorum_remedy
 from nornir_etcd.report.model import Finding
 
 _STARTING_COMMANDS = "deploy|members (?:apply|plan)|recover|restore|upgrade"

@@ -23,7 +23,7 @@ from nornir_etcd.plan.gate.apiservers import api_refusal
 from nornir_etcd.plan.member_data import judge_data
 from nornir_etcd.plan.members import data_directory
 from nornir_etcd.plan.members.planner import hosts_to_join, plan_members
-from nornir_etcd.plan.members.remedies import needs_replacing
+from nornir_etcd.plan.remedies import needs_replacing
 from nornir_etcd.plan.step import Plan, ordered_waves
 from nornir_etcd.plan.unlisted import never_started
 from nornir_etcd.plan.upgrade.policy import release_refusals

@@ -10,7 +10,7 @@ from nornir_etcd.plan import space
 from nornir_etcd.plan.data.compaction import compacted_revision, decide_compaction
 from nornir_etcd.plan.data.leftovers import disk_space_fault
 from nornir_etcd.plan.member_data import data_to_replace, suspects
-from nornir_etcd.plan.members.remedies import repair_remedy
+from nornir_etcd.plan.remedies import repair_remedy
 
 GUIDE = "https://etcd.io/docs/v3.5/op-guide/maintenance/"
 CORRUPTION = "https://etcd.io/docs/v3.5/op-guide/data_corruption/"

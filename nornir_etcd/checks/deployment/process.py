@@ -19,8 +19,8 @@ from nornir_etcd.plan.deployment.images import image_difference, image_digests, 
 from nornir_etcd.plan.deployment.releases import remedy_for
 from nornir_etcd.plan.deployment.stopped import DEPLOY, masked_unit_fault, missing_definition_remedy
 from nornir_etcd.plan.members.data_directory import unusable_data_refusal
-from nornir_etcd.plan.members.remedies import start_remedy
 from nornir_etcd.plan.pod_start import kubelet_error, stopped_runtime, unstarted_pod
+from nornir_etcd.plan.remedies import start_remedy
 from nornir_etcd.report.figures import DAY, moment, plural
 from nornir_etcd.unknown import Unknown
 

@@ -12,7 +12,7 @@ from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.model.state import is_blind, list_disagreement
 from nornir_etcd.plan.certificates.expired_ca import RUN_CERTS, has_former_ca
-from nornir_etcd.plan.members.remedies import rejoin_remedy
+from nornir_etcd.plan.remedies import rejoin_remedy
 from nornir_etcd.report.figures import DAY, duration, plural
 from nornir_etcd.unknown import Unknown
 

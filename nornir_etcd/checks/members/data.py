@@ -11,7 +11,7 @@ from nornir_etcd.plan.deployment.origin import log_elsewhere
 from nornir_etcd.plan.hashes import are_current, comparable_hashes, hash_disagreement, is_left_out
 from nornir_etcd.plan.member_data import difference, suspects
 from nornir_etcd.plan.members.data_directory import data_refusals
-from nornir_etcd.plan.members.remedies import repair_remedy
+from nornir_etcd.plan.remedies import repair_remedy
 from nornir_etcd.plan.sides import sides_of
 from nornir_etcd.report.figures import duration, moment
 from nornir_etcd.unknown import Unknown

@@ -10,7 +10,7 @@ from nornir_etcd.model.cluster import quorum
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.own_urls import lost_addresses
 from nornir_etcd.model.state import denial_hiding_quorum, is_blind, quorum_answers
-from nornir_etcd.plan.members.remedies import quorum_remedy
+from nornir_etcd.plan.remedies import quorum_remedy
 from nornir_etcd.plan.unlisted import never_started, unlisted_fault
 from nornir_etcd.report.figures import plural
 from nornir_etcd.settings.addresses import is_loopback

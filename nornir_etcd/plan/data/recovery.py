@@ -43,7 +43,7 @@ from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.member_data import judge_data, lacks_log
 from nornir_etcd.plan.members.planner import hosts_to_join, plan_members
-from nornir_etcd.plan.members.remedies import RESTORE_REMEDY
+from nornir_etcd.plan.remedies import RESTORE_REMEDY
 from nornir_etcd.plan.step import Consent, Plan, Step, Waves, loss_consents, steps
 from nornir_etcd.unknown import Unknown
 

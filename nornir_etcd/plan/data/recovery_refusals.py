@@ -21,9 +21,9 @@ from nornir_etcd.plan.data.disks import (
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.gate.question import SEE_VERIFY
 from nornir_etcd.plan.member_data import difference, judge_data
-from nornir_etcd.plan.members.remedies import RESTORE_REMEDY, quorum_remedy, start_remedy
 from nornir_etcd.plan.mounts import unmounted_data
 from nornir_etcd.plan.quorum import login_refusal, runtime_refusal
+from nornir_etcd.plan.remedies import RESTORE_REMEDY, quorum_remedy, start_remedy
 from nornir_etcd.unknown import Unknown
 
 

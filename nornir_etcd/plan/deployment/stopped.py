@@ -7,7 +7,7 @@ from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.plan.members.remedies import start_remedy
+from nornir_etcd.plan.remedies import start_remedy
 from nornir_etcd.plan.start.service import mask_fault
 from nornir_etcd.plan.step import Plan
 

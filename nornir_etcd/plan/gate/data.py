@@ -7,7 +7,7 @@ is stopped beside it does not start again. And a divergent leader sends its own 
 from nornir_etcd.plan.alarms import corrupt_alarms
 from nornir_etcd.plan.gate.question import Objection, Question
 from nornir_etcd.plan.member_data import difference, suspects
-from nornir_etcd.plan.members.remedies import repair_remedy
+from nornir_etcd.plan.remedies import repair_remedy
 from nornir_etcd.unknown import Unknown
 
 _REPAIRS = frozenset({"wipe", "remove"})

@@ -22,7 +22,7 @@ from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.deployment.origin import origin_refusals
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.instructions.members import edit_instruction
-from nornir_etcd.plan.members.remedies import RESTORE_REMEDY
+from nornir_etcd.plan.remedies import RESTORE_REMEDY
 from nornir_etcd.settings import Settings
 
 SNAPSHOT_PATH = f"/root/{DATABASE}"

@@ -31,7 +31,7 @@ from nornir_etcd.plan.members.data_directory import MOVE_AWAY
 from nornir_etcd.plan.members.differences import MembershipChange, member_differences
 from nornir_etcd.plan.members.order import in_safe_order, stages
 from nornir_etcd.plan.members.planner import Removal, in_scope
-from nornir_etcd.plan.members.remedies import quorum_remedy
+from nornir_etcd.plan.remedies import quorum_remedy
 
 NEW_CLUSTER_FLAGS = ("force-new-cluster", "discovery", "discovery-srv")
 """With one of these flags, etcd does not join the members in --initial-cluster."""

@@ -18,8 +18,8 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.deployment.origin import data_elsewhere, log_elsewhere, unclaimed_data_refusal
 from nornir_etcd.plan.deployment.stopped import unwritable_definitions
 from nornir_etcd.plan.member_data import judge_data, lacks_log
-from nornir_etcd.plan.members.remedies import quorum_remedy, repair_remedy
 from nornir_etcd.plan.mounts import may_be_unmounted, unmounted_data, with_mount_advice
+from nornir_etcd.plan.remedies import quorum_remedy, repair_remedy
 from nornir_etcd.plan.unlisted import never_started, unlisted_fault
 from nornir_etcd.unknown import Unknown
 
@@ -171,11 +171,11 @@ def _lost_log_refusal(member: MemberState, state: ClusterState) -> Refusal:
 def unusable_data_refusal(member: MemberState, state: ClusterState) -> Refusal | None:
     """Return a refusal if a member is down, and cannot or must not start on its data; otherwise None."""
     verdict = judge_data(state)[member.name]
-    is_outvoted = verdict.state == "divergent" and member.is_surely_down
-    if verdict.state != "damaged" and not verdict.is_locked_out and not is_outvoted:
-        return None
-    code = "data.damaged" if verdict.state == "damaged" else "data.divergent"
-    return Refusal(code, member.name, verdict.problem, remedy=repair_remedy(state, member.name))
+    if verdict.state == "damaged":
+        return Refusal("data.damaged", member.name, verdict.problem, remedy=repair_remedy(state, member.name))
+    if verdict.is_locked_out or (verdict.state == "divergent" and member.is_surely_down):
+        return Refusal("data.divergent", member.name, verdict.problem, remedy=repair_remedy(state, member.name))
+    return None
 
 
 def obsolete_data(member: MemberState, cluster_id: int) -> str:

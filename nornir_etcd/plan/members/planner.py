@@ -24,9 +24,9 @@ from nornir_etcd.plan.members import data_directory
 from nornir_etcd.plan.members.apiservers import with_endpoint_updates
 from nornir_etcd.plan.members.differences import PAIR, Differences, MembershipChange, member_differences
 from nornir_etcd.plan.members.order import Stage, in_safe_order, stages, steps_of
-from nornir_etcd.plan.members.remedies import quorum_remedy, repair_remedy
 from nornir_etcd.plan.mounts import may_be_unmounted
 from nornir_etcd.plan.quorum import login_refusal
+from nornir_etcd.plan.remedies import quorum_remedy, repair_remedy
 from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves
 from nornir_etcd.unknown import Unknown
 

@@ -36,6 +36,7 @@ def run(monkeypatch: pytest.MonkeyPatch, world: World, effect: Callable[[], obje
         return Applied([step_report(step, status=StepStatus.DONE) for step in planned.steps])
 
     monkeypatch.setattr(reading, "observe", lambda *_, **__: world.observe())
+    monkeypatch.setattr(reading, "observe_crash_logs", lambda *_: {})
     monkeypatch.setattr(changes, "apply_in_turns", apply)
     monkeypatch.setattr(locking, "hold_refusal", lambda *_: "")
     monkeypatch.setattr(locking, "cluster_locks", lambda *_, **__: nullcontext(ClusterLocks({})))

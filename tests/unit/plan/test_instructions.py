@@ -13,7 +13,7 @@ from nornir_etcd.model.state import ClusterState, cluster_state, list_disagreeme
 from nornir_etcd.plan.data.restoration import REVISION_BUMP
 from nornir_etcd.plan.desired import DesiredState
 from nornir_etcd.plan.instructions.etcdctl import ControllerFiles
-from nornir_etcd.plan.members.remedies import rejoin_remedy
+from nornir_etcd.plan.remedies import rejoin_remedy
 from nornir_etcd.report.model import Finding, Severity
 from tests.unit.builders import NOW, deployed
 

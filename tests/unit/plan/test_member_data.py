@@ -12,7 +12,7 @@ from nornir_etcd.etcd.answers import Alarm, DamagedDatabase, HashKv
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.data.backup import snapshot_sender
 from nornir_etcd.plan.member_data import data_doubts, data_to_replace, judge_data
-from nornir_etcd.plan.members.remedies import repair_remedy
+from nornir_etcd.plan.remedies import repair_remedy
 from nornir_etcd.plan.sides import new_record
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.mentions import Mentions
