@@ -25,7 +25,6 @@ from nornir_etcd.model.backup_manifest import Backup
 from nornir_etcd.model.history import HISTORY_FILE
 from nornir_etcd.model.node import CORDON_ANNOTATION
 from nornir_etcd.model.own_keys import DIAGNOSE_KEY, LOCK_KEY, RESTARTING_KEY
-from nornir_etcd.model.paths import DIVERGENCE_FOLDER
 from nornir_etcd.model.running import LOCK_FOLDER
 from nornir_etcd.signers.store import BUNDLE, TRUST
 from nornir_etcd.ssh import upload
@@ -184,7 +183,7 @@ def _temporary() -> list[Row]:
         (HISTORY_FILE, 0o600, "The records of runs, for `history`. Its format is 1.", "its older half, above 512 KiB"),
         (MARKER, 0o600, "Names the runbook that has cordoned the host's node.", "when that runbook uncordons it"),
         (f"{TURN_MARKERS}/*", 0o600, "Names a runbook whose tasks have not passed here.", "when they pass"),
-        (f"{DIVERGENCE_FOLDER}/*.json", 0o644, "The IDs of the members that a comparison found to differ.", "never"),
+        (POD.divergence, 0o644, "The IDs of the members that a comparison found to differ.", "never"),
         (f"{upload.UPLOAD_FOLDER}/*.part", 0o600, "An upload: an image, programs or a snapshot.", stale),
         (
             f"{upload.UPLOAD_FOLDER}/decoder-*",

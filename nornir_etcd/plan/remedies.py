@@ -21,8 +21,10 @@ Verdicts = Mapping[str, DataVerdict]
 
 def rejoin_remedy(*names: str, keep: str = "") -> str:
     """Return the advice on how to rejoin hosts whose data is lost, wrong or obsolete."""
-    options = f"--keep {keep}" if keep else f"--hosts {','.join(names)}"
-    return f"run `nornir-etcd members apply {options} --yes`: it renames any data there and adds a new member"
+    if keep:
+        return f"run `nornir-etcd members apply --keep {keep} --yes`: it renames the other data and adds new members"
+    command = f"nornir-etcd members apply --hosts {','.join(names)} --yes"
+    return f"run `{command}`: it renames any data there and adds a new member"
 
 
 def repair_remedy(state: ClusterState, *names: str) -> str:
@@ -40,7 +42,7 @@ def repair_remedy(state: ClusterState, *names: str) -> str:
     first = _start_first([member for member in down if member.name not in lost], verdicts)
     if any(verdict.is_disputed for verdict in verdicts.values()):
         sound = [name for name in sorted(state.healthy) if verdicts[name].is_disputed and verdicts[name].has_database]
-        return f"{first}{_choice_remedy(sound, 'members apply --keep {} --yes')}"
+        return f"{first}{_choice_remedy(sound, 'nornir-etcd members apply --keep {} --yes')}"
     divergent = [member.name for member in state.members if verdicts[member.name].state == "divergent"]
     replaced = [member.name for member in state.on({*names, *lost, *divergent})] or list(names)
     # If the others are no majority, no comparison can prove them right again.
@@ -76,8 +78,8 @@ def _choice_remedy(sound: list[str], command: str) -> str:
     if not sound:
         return RESTORE_REMEDY
     if not sound[1:]:
-        return f"to keep the data of {sound[0]}, run `nornir-etcd {command.format(sound[0])}`"
-    run = f"run `nornir-etcd {command.format('HOST')}` with that host"
+        return f"to keep the data of {sound[0]}, run `{command.format(sound[0])}`"
+    run = f"run `{command.format('HOST')}` with that host"
     return f"find out which of {', '.join(sound)} has the right data, and {run}; the others' data is renamed"
 
 
@@ -95,7 +97,7 @@ def quorum_remedy(state: ClusterState) -> str:
         return _unread_remedy(state, unread, verdicts)
     if all(member.is_prepared for member in state.members):
         return "the members are prepared for their first start: run `nornir-etcd deploy`"
-    return _rebuild_remedy(state, verdicts, "recover")
+    return _rebuild_remedy(state, verdicts, "nornir-etcd recover")
 
 
 def _start_remedy(state: ClusterState, startable: list[MemberState]) -> str:
@@ -135,7 +137,7 @@ def _unread_remedy(state: ClusterState, unread: list[MemberState], verdicts: Ver
     if len(silent) < len(unread):
         names = ", ".join(member.name for member in unread if member.name not in silent)
         return f"the data of {names} could not be read, and may be intact; read etcd's log there"
-    otherwise = _rebuild_remedy(state, verdicts, f"recover --lost {','.join(silent)}")
+    otherwise = _rebuild_remedy(state, verdicts, f"nornir-etcd recover --lost {','.join(silent)}")
     return f"start {', '.join(silent)}; only if the disks of {', '.join(silent)} are gone for good: {otherwise}"
 
 
@@ -145,11 +147,11 @@ def _rebuild_remedy(state: ClusterState, verdicts: Verdicts, recover: str) -> st
     if any(verdicts[name].is_disputed for name in sources):
         return _choice_remedy(sources, f"{recover} --keep {{}}")
     if sources:
-        return f"too few members can start: run `nornir-etcd {recover}` to rebuild the cluster from {_data_of(sources)}"
+        return f"too few members can start: run `{recover}` to rebuild the cluster from {_data_of(sources)}"
     for member in state.members:
         if verdicts[member.name].state == "divergent" and member.has_data:
             wrong = f"to keep the data of {member.name}, although it differs from what the majority had"
-            return f"{RESTORE_REMEDY}; or, {wrong}, run `nornir-etcd {recover} --keep {member.name}`"
+            return f"{RESTORE_REMEDY}; or, {wrong}, run `{recover} --keep {member.name}`"
     for member in state.members:
         if verdicts[member.name].has_database:
             copy = f"copy {member.paths.database} from {member.name} to this machine"

@@ -110,6 +110,7 @@ def test_the_thread_of_a_cluster_has_the_spelling_of_the_command(
     monkeypatch.setattr(reading, "observe", lambda *_, **__: deployed().observe())
     monkeypatch.setattr("nornir_etcd.engine.reading.observe_exposures", lambda *_, **__: {})
     monkeypatch.setattr("nornir_etcd.engine.all_clusters.check_access", lambda *_, **__: None)
+    monkeypatch.setattr("nornir_etcd.engine.outcome.observe_running_change", lambda *_: None)
 
     def notes(executor: Any) -> str:
         return "\n".join(verify(whole(), ssh=False, executor=executor).clusters[0].notes)

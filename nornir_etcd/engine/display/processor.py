@@ -33,6 +33,7 @@ LABELS = {action.value: action.value for action in Action} | {
     "await_watch": "watching",
     "digest_log": "reading its log",
     "check_v2store": "checking its v2 store",
+    "read_stored_version": "reading the version of its data",
     "container_log": "reading etcd's log",
 }
 """The text to show while a task runs, by task name. Steps have the same text as in the plan.

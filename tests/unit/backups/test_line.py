@@ -25,6 +25,7 @@ from nornir_etcd.model.lineage import (
 )
 from nornir_etcd.plan.data.lineage import cluster_start_record
 from nornir_etcd.plan.data.restoration import REVISION_BUMP, Restoration
+from nornir_etcd.unknown import NOT_READ
 from tests.mentions import Mentions
 from tests.refusal_lines import as_lines
 from tests.unit.backups.samples import database, manifest, sources
@@ -157,6 +158,8 @@ def empty(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Nornir:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(reading, "observe", lambda *_, **__: world.observe())
     monkeypatch.setattr("nornir_etcd.engine.reading.observe_exposures", lambda *_, **__: {})
+    for reader in ("restore.read_restore_target", "prerequisites.read_prerequisites"):
+        monkeypatch.setattr(f"nornir_etcd.runbooks.commands.{reader}", lambda *_, **__: NOT_READ)
     monkeypatch.setattr(changes, "run_preflight", lambda _required, _desired, _observation, planned: (planned, []))
     monkeypatch.setattr(changes, "observe_registry", lambda _nr, _cluster, observation, _hosts: observation)
     monkeypatch.setattr(changes.ChangeRunner, "_attempt", attempt)

@@ -12,6 +12,8 @@ from nornir.plugins.runners import SerialRunner
 
 from nornir_etcd import WholeInventory
 from nornir_etcd.engine import changes, reading
+from nornir_etcd.etcd.versions import parse_version
+from nornir_etcd.plan.data.prerequisites import HostPrerequisites, Program
 from nornir_etcd.plan.data.restoration import RestoreTarget
 from nornir_etcd.signers.store import store_of
 from tests.unit.builders import deployed
@@ -51,6 +53,9 @@ def _hosts(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr("nornir_etcd.runbooks.commands.upgrade.observe_v2store", lambda *_: {})
     monkeypatch.setattr(changes, "check_files_writable", lambda *_: [])
     monkeypatch.setattr("nornir_etcd.engine.consequences.observe_history", lambda *_: ([], []))
+    release = parse_version(world.cluster.members[0].settings.etcd_version)
+    programs = HostPrerequisites(programs=(Program("etcdutl", release, "etcdutl"),))
+    monkeypatch.setattr("nornir_etcd.runbooks.commands.prerequisites.read_prerequisites", lambda *_, **__: programs)
     set_platform(monkeypatch, "linux/s390x")
     monkeypatch.setattr(Host, "open_connection", lambda *_, **__: pytest.fail("a host was contacted"))
     monkeypatch.setattr(socket.socket, "connect", lambda *_: pytest.fail("a host was contacted"))

@@ -37,6 +37,9 @@ def run(monkeypatch: pytest.MonkeyPatch, world: World, effect: Callable[[], obje
 
     monkeypatch.setattr(reading, "observe", lambda *_, **__: world.observe())
     monkeypatch.setattr(reading, "observe_crash_logs", lambda *_: {})
+    monkeypatch.setattr(reading, "observe_exposures", lambda *_, **__: {})
+    monkeypatch.setattr(reading, "with_compact_revisions", lambda _, state: state.observation)
+    monkeypatch.setattr("nornir_etcd.engine.outcome.observe_running_change", lambda *_: None)
     monkeypatch.setattr(changes, "apply_in_turns", apply)
     monkeypatch.setattr(locking, "hold_refusal", lambda *_: "")
     monkeypatch.setattr(locking, "cluster_locks", lambda *_, **__: nullcontext(ClusterLocks({})))

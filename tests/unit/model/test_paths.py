@@ -42,8 +42,11 @@ def test_our_own_layout_is_the_roles() -> None:
         "/etc/kubernetes/manifests/kube-apiserver.yaml",
         "/etc/kubernetes/etcd.yaml.former",
         "/etc/systemd/etcd.service.former",
+        "/etc/kubernetes/etcd.yaml.stopped",
+        "/etc/kubernetes/etcd.yaml.out",
         "/etc/kubernetes/pki/etcd.pem",
         "/etc/kubernetes/pki/etcd/ca.pem.former",
+        "/var/lib/nornir-etcd-divergence/var-lib-etcd.json",
     )
 
 
@@ -61,7 +64,10 @@ def test_kubeadms_layout_is_kubeadms() -> None:
         "/etc/kubernetes/manifests/kube-apiserver.yaml",
         "/etc/kubernetes/etcd.yaml.former",
         "/etc/systemd/etcd.service.former",
+        "/etc/kubernetes/etcd.yaml.stopped",
+        "/etc/kubernetes/etcd.yaml.out",
         f"{folder}/ca.crt.former",
+        "/var/lib/nornir-etcd-divergence/var-lib-etcd.json",
     )
     assert theirs.keys == (f"{folder}/server.key", f"{folder}/peer.key")
     assert theirs.modes == {f"{folder}/server.key": 0o600, f"{folder}/peer.key": 0o600}
@@ -73,7 +79,7 @@ def test_kubeadms_layout_is_kubeadms() -> None:
 def test_the_state_of_every_file_is_observed_once() -> None:
     for one in (paths(), paths(etcd_preset="kubeadm")):
         assert len(set(one.observed)) == len(one.observed)
-        assert {*one.texts, *one.keys, *one.modes, one.apiserver_key} <= set(one.observed)
+        assert {*one.texts, *one.keys, *one.modes, one.apiserver_key} <= {*one.observed, one.divergence}
 
 
 def test_no_key_is_ever_read() -> None:

@@ -12,6 +12,8 @@ from nornir_etcd.model.paths import DIVERGENCE_FOLDER
 from tests.mentions import Mentions
 from tests.unit.simulation.harness import Harness
 
+pytestmark = pytest.mark.costly
+
 ONLY_THE_LAST = {f"etcd_backup_keep_{name}": 0 for name in ("hourly", "daily", "weekly")} | {"etcd_backup_keep_last": 1}
 
 
@@ -169,13 +171,21 @@ def test_a_restore_does_not_choose_a_backup_that_may_have_wrong_data(large):
     good, tainted = backups(large)
     assert flaws(large) == [0, 1]
     assert large.cli("members", "apply", "--yes").code == 0
-    assert large.cli("verify").output == Mentions("WARNING", "the newest backup may have wrong data")
     assert large.cli("backup", "list").output == Mentions(f"backup {tainted} may have wrong data")
     done = large.cli("restore", "--confirm", "example")
     assert done.output == Mentions("REFUSED", f"{tainted}: the newest, marked", f"{good}: the last one without", "old")
     assert large.cli("restore", "--backup", tainted, "--dry-run").output == Mentions("PLANNED", "may have wrong data")
     assert large.cli("restore", "--backup", good, "--confirm", "example").code == 0
     assert is_equal(large)
+
+
+def test_the_warning_about_a_mark_ends_with_its_remedy(harness):
+    harness.flip("master-2")
+    harness.cli("backup", "create")
+    assert harness.cli("members", "apply", "--yes").code == 0
+    assert harness.cli("verify").output == Mentions("WARNING", "may have wrong data", "`nornir-etcd backup create`")
+    harness.cli("backup", "create")
+    assert harness.cli("verify").output == Mentions("example OK")
 
 
 def test_a_restore_knows_the_verdict_even_if_the_store_has_no_mark(large):

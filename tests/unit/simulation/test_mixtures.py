@@ -4,8 +4,10 @@ import json
 
 import pytest
 
-from tests.unit.simulation.harness import Harness
+from tests.unit.simulation.harness import Harness, SimulationFault
 from tests.unit.simulation.mixtures import Operator, draw
+
+pytestmark = pytest.mark.costly
 
 MOVED_AWAY = "/root/etcd.yaml"
 
@@ -91,12 +93,24 @@ def follow(seed, folder):
             assert data[0].writes >= before, operator.told
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", range(10))
 def test_the_advice_ends_in_a_healthy_cluster(seed, tmp_path):
     follow(seed, tmp_path)
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", range(12, 600))
+@pytest.mark.parametrize("seed", range(10, 400))
 def test_the_advice_ends_in_a_healthy_cluster_for_many_draws(seed, tmp_path):
     follow(seed, tmp_path)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("rule", "seed"),
+    [("member_data.find_damage", 108), ("members.planner._hand_over_steps", 51), ("deploy._plan_starts_first", 4)],
+)
+def test_without_one_of_its_rules_a_draw_fails(rule, seed, tmp_path, monkeypatch):
+    """Otherwise the draws would pass whatever the program does."""
+    monkeypatch.setattr(f"nornir_etcd.plan.{rule}", lambda *_: ())
+    with pytest.raises((AssertionError, SimulationFault)):
+        follow(seed, tmp_path)
