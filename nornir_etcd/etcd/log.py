@@ -101,11 +101,12 @@ class Damage(NamedTuple):
 class InitialCheck(NamedTuple):
     """What etcd's initial corruption check has found before it stopped a member. Peers are named by their URLs.
 
-    The check asks every peer, and only logs those that do not answer with the member's own hash.
+    The check asks the members that etcd has recovered from its store, which may lack the newest ones. It only logs
+    those that do not answer with the member's own hash.
     """
 
     differing: tuple[frozenset[str], ...]  # the peers with other data, in groups with equal hashes
-    logged: frozenset[str]  # these, and the peers whose data could not be compared
+    agreeing: frozenset[str]  # the members that were asked and are not logged, including the member itself
 
 
 def fatal_messages(lines: Iterable[str]) -> list[str]:
@@ -164,15 +165,16 @@ def failed_initial_check(lines: Sequence[str]) -> InitialCheck | None:
     if not any(INCONSISTENT in message for message in fatal_messages(lines)):
         return None
     peers = defaultdict[int, set[str]](set)
+    asked: set[str] = set()
     logged: set[str] = set()
     for entry in map(zap_fields, lines):
         peer_hash = entry.get("remote-peer-hash")
-        listed = entry.get("remote-peer-endpoints")
-        urls = set(map(_text_or_empty, listed if isinstance(listed, list) else [entry.get("remote-peer-endpoint")]))
-        logged |= urls
-        if entry.get("msg") == _HASH_DIFFERS and isinstance(peer_hash, int) and isinstance(listed, list):
+        urls = _texts(entry.get("remote-peer-endpoints"))
+        asked |= _texts(entry.get("recovered-remote-peer-urls"))
+        logged |= {*urls, _text_or_empty(entry.get("remote-peer-endpoint"))}
+        if entry.get("msg") == _HASH_DIFFERS and isinstance(peer_hash, int) and urls:
             peers[peer_hash] |= urls
-    return InitialCheck(tuple(map(frozenset, peers.values())), frozenset(logged - {""})) if peers else None
+    return InitialCheck(tuple(map(frozenset, peers.values())), frozenset(asked - logged)) if peers else None
 
 
 def rejected_peer_addresses(lines: Iterable[str]) -> dict[str, set[str]]:
@@ -250,6 +252,10 @@ def zap_fields(line: str) -> dict[str, Any]:
     except ValueError, RecursionError:
         return {}
     return fields if isinstance(fields, dict) else {}
+
+
+def _texts(value: object) -> set[str]:
+    return set(map(_text_or_empty, value)) if isinstance(value, list) else set()
 
 
 def _text_or_empty(value: object) -> str:

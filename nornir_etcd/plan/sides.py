@@ -66,16 +66,14 @@ def refused_starts(state: ClusterState) -> dict[str, RefusedStart]:
     for member in state.hosts:
         if check := failed_initial_check(crash_log(member, state)):
             peers = [peer for peer in state.hosts if peer is not member]
-            groups = (_hosts_at(urls, peers) for urls in check.differing)
-            agreeing = frozenset(peer.name for peer in peers if peer.entry) - _hosts_at(check.logged, peers)
+            groups = (frozenset(peer.name for peer in peers if _urls_of(peer) & urls) for urls in check.differing)
+            agreeing = frozenset(peer.name for peer in peers if _urls_of(peer) <= check.agreeing)
             refused[member.name] = RefusedStart(tuple(filter(None, groups)), agreeing)
     return refused
 
 
-def _hosts_at(urls: frozenset[str], peers: Iterable[MemberState]) -> Hosts:
-    return frozenset(
-        peer.name for peer in peers if urls & {peer.peer_url, *(peer.entry.peer_urls if peer.entry else ())}
-    )
+def _urls_of(member: MemberState) -> set[str]:
+    return set(member.entry.peer_urls) if member.entry else {member.peer_url}
 
 
 def needs_snapshots(state: ClusterState) -> bool:

@@ -256,15 +256,15 @@ def test_the_initial_check_names_the_hashes_of_the_others(stopped: Stopped, rele
 
 
 def test_the_initial_check_logs_every_peer_that_does_not_agree(release: str, tmp_path: Path) -> None:
-    """So a peer that the log does not name has the same data."""
+    """So a peer that it has asked, and does not name, has the same data."""
     gated = has_feature(version_of(release), FEATURE_GATES)
     check = "--feature-gates=InitialCorruptCheck=true" if gated else "--experimental-initial-corrupt-check=true"
-    cluster = EtcdCluster(tmp_path / "etcd", 5)
+    cluster = EtcdCluster(tmp_path / "etcd", 5, flags=["--snapshot-count=20"])
     for node in cluster.nodes:
         node.binary = programs(release, tmp_path) / "etcd"
     with cluster:
         member = with_data(cluster)
-        divergent, down, *_ = cluster.nodes
+        divergent, down, *equal = cluster.nodes
         divergent.stop()
         change(cluster.directory / divergent.name)
         divergent.start()
@@ -272,7 +272,7 @@ def test_the_initial_check_logs_every_peer_that_does_not_agree(release: str, tmp
         down.stop()
         ended, lines = member.says(lambda _: None, check, ZAP)
         assert ended, lines[-3:]
-        assert failed_initial_check(lines) == (({divergent.peer_url},), {divergent.peer_url, down.peer_url})
+        assert failed_initial_check(lines) == (({divergent.peer_url},), {node.peer_url for node in equal})
 
 
 @pytest.mark.long

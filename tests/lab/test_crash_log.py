@@ -60,7 +60,7 @@ def test_a_member_whose_wal_is_damaged_is_found_by_its_log(fresh_lab: Lab, tmp_p
         wait_for(evidence, "the damage is found", CRASHED)
         until = time.monotonic() + TWO_RESTARTS
         while time.monotonic() < until:  # At some of these moments, the member is between a restart and its next crash.
-            assert evidence() == {"node-3": Mentions("refuses to start", "WAL", "checksum")}
+            assert evidence() == {"node-3": Mentions("damaged", "WAL", "checksum")}
         # The kubelet has created the next container, which has no log yet.
         observation = observe(nr, cluster)
         host = observation.hosts["node-3"]

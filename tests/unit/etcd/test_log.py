@@ -80,9 +80,10 @@ def test_what_is_quoted_is_one_line_of_bearable_length() -> None:
 def test_the_initial_check_gives_the_hashes_of_the_peers() -> None:
     lines = [differs(1, ["https://a"]), differs(1, ["https://b"]), differs(2, ["https://c"]), END]
     silent = zap("warn", "failed hash kv request", **{"remote-peer-endpoint": "https://d"})
-    check = failed_initial_check([silent, *lines])
+    asked = (zap("info", "recovered", **{"recovered-remote-peer-urls": [f"https://{name}"]}) for name in "abcde")
+    check = failed_initial_check([*asked, silent, *lines])
     assert check.differing == ({"https://a", "https://b"}, {"https://c"})
-    assert check.logged == {"https://a", "https://b", "https://c", "https://d"}
+    assert check.agreeing == {"https://e"}
 
 
 def test_a_bad_address_is_damage_only_inside_the_database() -> None:

@@ -303,7 +303,8 @@ def initial_check(world: World, hashes: dict[int, int]) -> tuple[str, ...]:
         for member, each in hashes.items()
     )
     end = {"level": "fatal", "msg": "discovery failed", "error": "abc found data inconsistency with peers"}
-    return tuple(map(json.dumps, (*differs, end)))
+    asked = {"level": "info", "recovered-remote-peer-urls": [node.member.peer_url for node in world.nodes.values()]}
+    return tuple(map(json.dumps, (asked, *differs, end)))
 
 
 def test_a_member_that_refuses_to_start_beside_a_majority_of_other_data_is_found() -> None:
@@ -340,6 +341,11 @@ def test_a_peer_that_was_not_compared_at_the_start_gives_no_vote() -> None:
     silent = {"level": "warn", "msg": "failed hash kv request", "remote-peer-endpoint": world[2].member.peer_url}
     assert verdicts(stopped(world, (json.dumps(silent), *initial_check(world, {1: 11})))) == ["disputed"] * 3
     assert certain(world) == {}
+
+
+def test_a_peer_that_was_not_asked_at_the_start_gives_no_vote() -> None:
+    world = hashed(B, A, A)
+    assert verdicts(stopped(world, initial_check(world, {1: 11})[1:])) == ["disputed"] * 3
 
 
 def record_of(world: World) -> str:

@@ -168,6 +168,7 @@ class Host:
         entries = []
         for peer in self.peers.values() if data.writes else ():
             urls = [peer.node.member.peer_url]
+            entries.append({"level": "info", "recovered-remote-peer-urls": urls})
             if not peer.process or peer.process.data.raft is not data.raft:
                 entries.append({"level": "warn", "msg": "failed hash kv request", "remote-peer-endpoint": urls[0]})
             elif (flaw := peer.process.data.flaw) != data.flaw:
