@@ -10,6 +10,7 @@ from nornir_etcd.lab.clusters import KINDS
 from tests.contract.releases import newer_patch
 from tests.faults.boundaries import Watched
 from tests.lab.in_place import adopted, vary_group
+from tests.lab.membership import await_no_leader
 from tests.lab.runs import succeed
 
 if TYPE_CHECKING:
@@ -73,6 +74,7 @@ def test_pods_are_recovered_with_the_image_that_their_hosts_have(fresh_lab: Lab,
     workspace = without_registry(lab, "kubeadm", tmp_path)
     lab.node("node-1").wipe()
     lab.run("node-2", "pkill -KILL -x etcd; rm -r /var/lib/etcd/member")
+    await_no_leader(lab, "node-3", KINDS["kubeadm"].client("node-3").etcdctl)
     kill_at(workspace, "rebuild-data", *RECOVER)
     recovered = succeed(workspace, *RECOVER)
     assert not recovered.steps("pull-image")
