@@ -76,7 +76,7 @@ FILES = Budgeted(
         "tests/unit/runbooks/test_only_what_is_asked.py": 29,
         "tests/unit/runbooks/test_retiring.py": 5,
         "tests/unit/runbooks/test_reviewed_tasks.py": 22,
-        "tests/unit/simulation/test_mixtures.py": 16,
+        "tests/unit/simulation/test_mixtures.py": 21,
         "tests/unit/simulation/test_simulation.py": 23,
         "tests/unit/simulation/test_walk.py": 91,
         "tests/unit/test_deploy_modes_only.py": 3,

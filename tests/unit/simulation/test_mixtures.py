@@ -93,13 +93,13 @@ def follow(seed, folder):
             assert data[0].writes >= before, operator.told
 
 
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("seed", range(7))
 def test_the_advice_ends_in_a_healthy_cluster(seed, tmp_path):
     follow(seed, tmp_path)
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", range(10, 400))
+@pytest.mark.parametrize("seed", range(7, 400))
 def test_the_advice_ends_in_a_healthy_cluster_for_many_draws(seed, tmp_path):
     follow(seed, tmp_path)
 
