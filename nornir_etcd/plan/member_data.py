@@ -97,11 +97,16 @@ def difference(verdicts: Mapping[str, DataVerdict]) -> str:
 def data_to_replace(state: ClusterState) -> dict[str, str]:
     """Return the hosts whose member can only come back with new data, each with the reason.
 
-    A record alone is no reason to replace data. That takes proof in this observation, or the operator's choice.
+    A record alone is no reason to replace data. That takes proof in this observation, or the operator's choice. Nor is
+    a member replaced whose client port could not be tried, because the controller would not see it serve.
     """
+    verdicts = judge_data(state)
+    seen = {
+        host.name: verdicts[host.name] for host in state.hosts if not isinstance(host.endpoint.client_port, Unknown)
+    }
     return {
         name: verdict.problem
-        for name, verdict in judge_data(state).items()
+        for name, verdict in seen.items()
         if verdict.state == "damaged"
         or (verdict.state == "whole" and verdict.is_locked_out)
         or (verdict.state == "divergent" and (verdict.is_proven or state.cluster.kept))

@@ -10,7 +10,7 @@ from nornir_etcd.model import commands
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState, denial_hiding_quorum
 from nornir_etcd.plan.member_data import DataVerdict, judge_data, lacks_log
-from nornir_etcd.plan.mounts import unmounted_data
+from nornir_etcd.plan.mounts import may_be_unmounted, unmounted_data
 from nornir_etcd.plan.sides import sides_of
 from nornir_etcd.plan.unlisted import never_started
 from nornir_etcd.unknown import NOT_ASKED, Unknown
@@ -47,6 +47,10 @@ def repair_remedy(state: ClusterState, *names: str) -> str:
     replaced = [member.name for member in state.on({*names, *lost, *divergent})] or list(names)
     # If the others are no majority, no comparison can prove them right again.
     keep = min(sides_of(state).right, default="") if 2 * len(divergent) >= len(state.voters) else ""
+    # The caller warns about the hosts that it names. The command gives up the data of the others too.
+    empty = [member for member in state.on(lost) if verdicts[member.name].state == "absent"]
+    if doubtful := ", ".join(member.name for member in empty if may_be_unmounted(member)):
+        first = f"if the data of {doubtful} is on a disk that is not mounted, mount it first; otherwise {first}"
     return f"{first}{rejoin_remedy(*replaced, keep=keep)}"
 
 

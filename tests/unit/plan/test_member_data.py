@@ -281,8 +281,9 @@ def test_a_log_without_a_crash_message_is_no_evidence(lines: tuple[str, ...]) ->
 
 def test_a_log_is_no_evidence_if_something_runs_or_answers() -> None:
     world = stopped(deployed(3), (CRC,))
-    endpoint(world, "master-3", client_port=True)
-    assert (certain(world), said(world)) == ({}, "")
+    for client_port in (True, Unknown("no answer")):
+        endpoint(world, "master-3", client_port=client_port)
+        assert (certain(world), said(world)) == ({}, "")
     endpoint(world, "master-3", client_port=False)
     (container,) = world[3].containers()
     host(world, "master-3", containers=(replace(container, state="CONTAINER_RUNNING"), container))
