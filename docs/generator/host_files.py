@@ -26,7 +26,8 @@ from nornir_etcd.model.history import HISTORY_FILE
 from nornir_etcd.model.node import CORDON_ANNOTATION
 from nornir_etcd.model.own_keys import DIAGNOSE_KEY, LOCK_KEY, RESTARTING_KEY
 from nornir_etcd.model.running import LOCK_FOLDER
-from nornir_etcd.signers.store import BUNDLE, TRUST
+from nornir_etcd.pki.store_content import TRUST
+from nornir_etcd.signers.store import BUNDLE
 from nornir_etcd.ssh import upload
 from nornir_etcd.ssh.push import STAGED_PREFIX
 

@@ -66,6 +66,7 @@ CODES: Final = {
         "confirm.clients": "A cluster would be retired while clients are connected. Confirm with `--accept-clients`.",
         "confirm.empty": "A cluster that has backups or retired data would start empty. Confirm with `--accept-empty`.",
         "confirm.loss": "Data or a last backup would be missing. Follow the steps, or pass `--accept-loss`.",
+        "confirm.new_ca": "etcd would get a new CA. Bring its key back, or confirm with `--accept-new-ca`.",
         "confirm.no_margin": "One more failure would stop the cluster. Confirm with `--accept-no-margin`.",
         "confirm.repair": "A member would lose its data and join again. Confirm with `--yes`.",
         "confirm.revert": "Settings from a commit that you lack would be undone. Pull, or pass `--accept-revert`.",

@@ -15,7 +15,7 @@ from nornir_etcd.adoption.reading import Credentials, extend_credentials, read_r
 from nornir_etcd.adoption.search import AnsibleHost, read_ansible_hosts, search
 from nornir_etcd.adoption.session import HOST_TIMEOUT_SECONDS, Sessions, SshLogin, Trust, connection_of
 from nornir_etcd.ansible.connection import Connection
-from nornir_etcd.ansible.members import ConvertedInventory, other_groups_remedy
+from nornir_etcd.ansible.members import GROUP, ConvertedInventory, other_groups_remedy
 from nornir_etcd.ansible.nornir_inventory import inventory_files, omission_notes
 from nornir_etcd.engine.restraint import begin_command, is_within_dry_run
 from nornir_etcd.exceptions import InventoryError
@@ -71,6 +71,7 @@ def adopt(  # noqa: PLR0913 - one keyword for each option
         login: how to log in. By default, as ssh does.
         inventories: Ansible inventories with names and SSH settings of the hosts.
         ca_key: also copy the key of etcd's CA, if a host has it. It is needed to renew certificates and to add members.
+            If False, the inventory also keeps the keys of all CAs out of backups.
         trust: decides about host keys that are not in ~/.ssh/known_hosts. By default they are refused.
         group: the group of the members in `inventories`, if it is not `etcd`.
         host_timeout: seconds for a command that reads a host.
@@ -94,19 +95,21 @@ def adopt(  # noqa: PLR0913 - one keyword for each option
             origin, members, credentials, doubts = search(sessions, logins, ansible_hosts, stage)
             credentials = extend_credentials(credentials, sessions, members)
             # Without mutual TLS no certificate is renewed, so the CA's key only serves to get a client certificate.
-            ca_key = ca_key and not any(member.tls_variables for member in members.values())
-            if not credentials.is_anonymous and (ca_key or credentials.client is None):
+            keeps_key = ca_key and not any(member.tls_variables for member in members.values())
+            if not credentials.is_anonymous and (keeps_key or credentials.client is None):
                 credentials, unusable = fetch_ca_keys(credentials, sessions, members)
                 doubts += unusable
             doubts += _refusal_notes(sessions, members, credentials, stage)
         name = _cluster_name(directory, origin, members)
         inventory = inventory_of(name, members, origin)
+        if not ca_key:
+            inventory.groups[GROUP]["etcd_backup_content"] = "without-ca-keys"
         _validate_inventory(inventory)
         workspace = stage / "workspace"
         create_workspace(
             workspace, inventory_files(inventory) | {"known_hosts": sessions.known_hosts.read_text(encoding="utf-8")}
         )
-        credentials = credentials if ca_key else credentials.without_ca_keys()
+        credentials = credentials if keeps_key else credentials.without_ca_keys()
         credentials.write(workspace / "certs" / name, _issued_certificates(members) if origin.preset == "cfssl" else {})
         _publish(workspace, directory)
     differences = adoption_notes(name, members, origin, inventory, ca_key=bool(credentials.ca_key))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
@@ -11,6 +12,7 @@ from pydantic import BaseModel, ValidationError
 from nornir_etcd.backups.store import Store
 from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.exceptions import BackupDamaged, BackupError, BackupNotTested
+from nornir_etcd.model.backup_keys import has_any_ca_key, has_own_ca_keys
 from nornir_etcd.model.backup_manifest import (
     NEWEST,
     Backup,
@@ -26,6 +28,8 @@ from nornir_etcd.model.lineage import BackupHistory, ClusterStartRecord, NewestB
 from nornir_etcd.model.night import NightRecord
 from nornir_etcd.settings.problems import short_repr
 
+KEY_SEARCH_SECONDS = 2.5
+"""How long `verify` looks through older backups for the CAs' keys: half of the time that it waits for a store."""
 _NIGHT = "nightly.last"
 _START_EXTENSION = ".start"
 """File extension of a `ClusterStartRecord`, which is named after its cluster ID. Earlier releases ignore such files."""
@@ -112,6 +116,11 @@ def read_test_restores(
     success = read_test_restore_result(store, backup) if f"{backup.id}.proof" in names else None
     failure = read_record(store, backup.failure, RestoreTestFailure) if f"{backup.id}.failed" in names else None
     return failure if failure and failure.overrules(success) else success
+
+
+def is_damaged(result: RestoreTestResult | RestoreTestFailure | None) -> bool:
+    """Return whether the result of `read_test_restores` shows that the backup itself is at fault."""
+    return isinstance(result, RestoreTestFailure) and result.is_damage
 
 
 def read_taint(store: Store, manifest: BackupManifest, names: Collection[str]) -> Taint | None:
@@ -237,11 +246,34 @@ def read_newest_backups(store: Store, cluster: str, peer_urls: Iterable[str] = (
             ages = ages._replace(failed=(backup, result))
     with suppress(BackupError):  # `backup check` reports a damaged manifest
         ages = ages._replace(history=_read_history(store, cluster, names, peer_urls))
+        ages = ages._replace(with_keys=_read_backups_with_keys(store, stored, names, ages.history))
     for manifest in ages.history.manifests[-1:]:
         if manifest.backup in complete[-1:] and manifest.archive:
             ages = ages._replace(path=manifest.path_in(store.place), size=manifest.archive.size, lacks=manifest.lacks)
             return ages._replace(taint=read_taint(store, manifest, names))
     return ages
+
+
+def _read_backups_with_keys(
+    store: Store, backups: Sequence[Backup], names: Collection[str], history: BackupHistory
+) -> tuple[BackupManifest, ...] | None:
+    """Return the sound backups with a CA's key, back to one that has all that it needs; None if that takes too long.
+
+    That one is usually the newest, whose manifest is in `history`.
+    """
+    deadline = time.monotonic() + KEY_SEARCH_SECONDS
+    already_read = {manifest.backup: [manifest] for manifest in history.manifests}
+    with_keys = []
+    for backup in reversed(backups):
+        if time.monotonic() > deadline:
+            return None
+        for manifest in already_read.get(backup) or read_sound_manifests(store, [backup]):
+            has_failed = f"{backup.id}.failed" in names and is_damaged(read_test_restores(store, backup, names))
+            if has_any_ca_key(manifest) and not has_failed:
+                with_keys.append(manifest)
+                if has_own_ca_keys(manifest):
+                    return tuple(with_keys)
+    return tuple(with_keys)
 
 
 def night_path(cluster: str) -> str:

@@ -2,7 +2,7 @@
 
 import shlex
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -10,12 +10,12 @@ from typing import Any
 import pyrage
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives import serialization as ssh
+from cryptography.hazmat.primitives.asymmetric import rsa
 
 from nornir_etcd.backups.files import WritableFile
 from nornir_etcd.backups.folder import file_errors
 from nornir_etcd.exceptions import BackupDamaged, BackupError, InventoryError, PkiError
 from nornir_etcd.pki import pem
-from nornir_etcd.settings.problems import short_repr
 from nornir_etcd.signers import private_files
 from nornir_etcd.util.escape import printable
 from nornir_etcd.util.textfile import decode_text
@@ -25,6 +25,7 @@ UNDECRYPTABLE = "the archive cannot be decrypted"
 _PRIVATE_KEY_PREFIX = "AGE-SECRET-KEY-"
 _AGE_KEY_LENGTH = 62
 _NAME_LENGTH = 16
+_RSA_BITS = range(2048, 4097)
 
 
 def encrypt(chunks: Iterable[bytes], target: WritableFile, recipients: Sequence[str]) -> None:
@@ -39,7 +40,7 @@ def encrypt(chunks: Iterable[bytes], target: WritableFile, recipients: Sequence[
         BackupError: a key is invalid.
         Exception: any error that `chunks` or `target` raised.
     """
-    keys = [_parse_recipient(recipient) for recipient in recipients]
+    keys = [_parse_recipient(key, f"etcd_backup_recipients, key {number}") for number, key in enumerate(recipients, 1)]
     streams = _AgeStreams(chunks, target)
     with streams.reraising_errors():
         pyrage.encrypt_io(streams, streams, keys)
@@ -138,11 +139,14 @@ def checked_recipient(key: str, source: object) -> str:
 
     The error names `source`, and does not show the text, which may be a private key.
     """
-    try:
-        _parse_recipient(key)
-    except BackupError:
-        raise BackupError(str(source), expected="a public key: age1..., ssh-ed25519 ... or ssh-rsa ...") from None
+    _parse_recipient(key, str(source))
     return _without_comment(key)
+
+
+def recipient_name(recipient: str) -> str:
+    """Return the comment of a public key, such as alice@example.org, or else its short form."""
+    comment = " ".join(recipient.split()[2:]) if recipient.startswith("ssh-") else ""
+    return printable(comment[:_AGE_KEY_LENGTH]) or short_name(_without_comment(recipient))
 
 
 def short_name(recipient: str) -> str:
@@ -186,15 +190,26 @@ def _without_comment(recipient: str) -> str:
     return " ".join(recipient.split()[:2])
 
 
-def _parse_recipient(key: str) -> Any:
+def _parse_recipient(key: str, source: str) -> Any:
     try:
         kind = pyrage.ssh if key.startswith("ssh-") else pyrage.x25519
         return kind.Recipient.from_str(key)
-    except pyrage.RecipientError as error:
-        remedy = "compare it with the output of age-keygen -y"
-        raise BackupError(
-            "etcd_backup_recipients", expected="valid keys", found=short_repr(key), remedy=remedy
-        ) from error
+    except pyrage.RecipientError:  # Its text may quote a private key.
+        raise _recipient_error(key, source) from None
+
+
+def _recipient_error(key: str, source: str) -> BackupError:
+    """Return why age does not take a public key."""
+    remedy = "use an Ed25519 key, or one of age-keygen"
+    with suppress(ValueError, UnsupportedAlgorithm):
+        public_key = ssh.load_ssh_public_key(key.encode())
+        if not isinstance(public_key, rsa.RSAPublicKey):
+            return BackupError(source, expected="an Ed25519 or RSA key", found=key.partition(" ")[0], remedy=remedy)
+        if public_key.key_size not in _RSA_BITS:
+            expected = f"an RSA key of {_RSA_BITS[0]} to {_RSA_BITS[-1]} bits"
+            return BackupError(source, expected=expected, found=f"{public_key.key_size} bits", remedy=remedy)
+    remedy = "copy the whole line from a .pub file, or from the output of age-keygen -y"
+    return BackupError(source, expected="a public key: age1..., ssh-ed25519 ... or ssh-rsa ...", remedy=remedy)
 
 
 class _AgeStreams:

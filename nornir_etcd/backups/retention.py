@@ -7,6 +7,7 @@ from datetime import UTC, datetime, timedelta
 from typing import NamedTuple
 
 from nornir_etcd.backups.catalogue import (
+    is_damaged,
     list_complete_backups,
     read_saved_order,
     read_sound_manifests,
@@ -16,6 +17,7 @@ from nornir_etcd.backups.catalogue import (
 )
 from nornir_etcd.backups.files import ABANDONED_SECONDS
 from nornir_etcd.backups.store import Store
+from nornir_etcd.model.backup_keys import kept_for_keys
 from nornir_etcd.model.backup_manifest import Backup, BackupManifest, RestoreTestFailure, RestoreTestResult
 from nornir_etcd.model.backup_order import is_in_future, kept_for_divergence, kept_for_upgrades
 from nornir_etcd.model.lineage import BackupHistory, split_into_lineages
@@ -50,8 +52,8 @@ def prune_backups(store: Store, cluster: str, keep: RetentionPolicy, *, dry_run:
 
     The retention policy applies to each lineage separately, so the backups after an open break in the lineage do not
     displace the backups before the break. Beyond the policy, these backups stay: those before a recent or untested
-    upgrade, those that are dated in the future, the last one that could not be restored, until a newer one passes, and
-    the last one from before the members' data began to differ.
+    upgrade, those that are dated in the future, the last one that could not be restored, until a newer one passes, the
+    last one from before the members' data began to differ, and the newest ones with keys that the others lack.
 
     Args:
         store: the store that has the backups.
@@ -97,16 +99,21 @@ def _surplus(
     tested = {backup for backup, result in results.items() if isinstance(result, RestoreTestResult)}
     kept = {manifest.backup for manifest in history.evidence}
     expired: set[Backup] = set()
+    lineages: list[list[BackupManifest]] = []
     for manifests in _clusters(history):
         kept.update(kept_for_upgrades(manifests, tested, now), kept_for_divergence(manifests, tainted))
-        by_id = {manifest.backup.id: manifest.backup for manifest in manifests}
+        by_id = {manifest.backup.id: manifest for manifest in manifests}
         for backup_ids in split_into_lineages(by_id, history.breaks_of(manifests[-1])):
-            lineage = [by_id[backup_id] for backup_id in backup_ids]
+            lineages.append([by_id[backup_id] for backup_id in backup_ids])
+            lineage = [manifest.backup for manifest in lineages[-1]]
             expired.update(
                 expired_backups([backup for backup in lineage if not is_in_future(backup.time, now)], tested, keep)
             )
             kept.update(lineage[-1:], [backup for backup in lineage if results[backup]][-1:])
-    return expired - kept
+    expired -= kept
+    remaining = results.keys() - expired
+    sound = [[manifest for manifest in lineage if not is_damaged(results[manifest.backup])] for lineage in lineages]
+    return expired.difference(*(kept_for_keys(lineage, remaining) for lineage in sound))
 
 
 def expired_backups(

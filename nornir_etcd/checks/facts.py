@@ -53,6 +53,7 @@ class ClusterFacts:
     encryption: EncryptionState | None = None  # None if it was not read, or no API server on the hosts uses the cluster
     borrowed: str = ""  # HOST:PATH of the client certificate, if it was read from a host
     outdated: Refusal | None = None  # set if the controller's CAs are behind those of the hosts
+    has_ca_key: bool = False  # whether the controller has the key of the CA that signs
 
     @cached_property
     def statuses(self) -> dict[str, MemberStatus]:

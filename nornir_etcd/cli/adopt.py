@@ -38,7 +38,8 @@ def adopt(
         typer.Option(metavar="SECONDS", ge=1, le=86400, description="Time limit for reading a host. Default: 30."),
     ] = None,
     no_ca_key: Annotated[
-        bool, typer.Option("--no-ca-key", description="Leave the private key of etcd's CA on its host.")
+        bool,
+        typer.Option("--no-ca-key", description="Leave the private keys of the CAs on their hosts, also in backups."),
     ] = False,
     yes: Annotated[
         bool,

@@ -32,6 +32,7 @@ class Confirmations(NamedTuple):
         accept_loss: allow a restore, recovery or retirement after which a part of the data is missing or unusable.
         accept_clients: allow retiring a cluster to which other clients are connected.
         accept_revert: allow undoing what was set from a commit that this copy of the workspace lacks.
+        accept_new_ca: allow giving etcd a new CA because the key of its own is missing.
         yes: answer the questions of a user's runbook with yes. Otherwise, `ask` gets them.
     """
 
@@ -44,6 +45,7 @@ class Confirmations(NamedTuple):
     accept_loss: bool = False
     accept_clients: bool = False
     accept_revert: bool = False
+    accept_new_ca: bool = False
     yes: bool = False
 
     def refusal(self, consent: Consent) -> Refusal | None:
@@ -77,6 +79,7 @@ _OPTIONS = {
     "certificates": "repair",
     "clients": "accept_clients",
     "revert": "accept_revert",
+    "new-ca": "accept_new_ca",
 }
 
 
@@ -102,6 +105,7 @@ def _unconfirmed(consent: Consent, option: str) -> Refusal:
         "empty": Refusal("confirm.empty", *about, remedy=f"to start empty, {passing}"),
         "clients": Refusal("confirm.clients", *about, remedy=retire),
         "revert": Refusal("confirm.revert", *about, remedy=consent.remedy),
+        "new-ca": Refusal("confirm.new_ca", *about, remedy=f"{consent.remedy}; to accept a new CA, {passing}"),
     }[consent.kind]
 
 

@@ -138,6 +138,7 @@ class Situation:
             is_maintained=self.is_maintained,
             borrowed=str(borrowed or ""),
             outdated=outdated_refusal(store, cluster.name, member.settings),
+            has_ca_key=store.ca.key is not None,
         )
 
     def _last_night(self) -> NightRecord | None:

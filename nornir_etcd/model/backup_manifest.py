@@ -133,6 +133,13 @@ class KeyArchive(StoredRecord):
     files: tuple[File, ...]  # the files in it, in their order
 
 
+class Ca(StoredRecord):
+    """A certificate authority."""
+
+    subject: str  # its common name
+    key_id: str  # the SHA-256 of its public key (SubjectPublicKeyInfo), hexadecimal
+
+
 class BackedUpMember(StoredRecord):
     """A member of the cluster when the backup was made."""
 
@@ -236,6 +243,8 @@ class BackupManifest(StoredRecord):
     ] = ()  # the IDs of the majority whose snapshots were equal to this one, if it was compared
     differing: tuple[str, ...] = ()  # the IDs of the members whose data was known to be wrong, or was disputed
     taint: Taint | None = None  # the mark that it had from the start; `catalogue.read_taint` also finds a later one
+    cas: tuple[Ca, ...] = ()  # the CAs that etcd used, the signing one first; empty if they are not known
+    ca_keys: tuple[Ca, ...] | None = None  # the CAs whose private keys it has; None if an earlier release saved it
 
     def may_come_from(self, member_ids: Collection[str]) -> bool:
         """Return whether one of these members has sent the database. An older manifest only has the sender's name."""

@@ -208,6 +208,7 @@ class NewestBackups(NamedTuple):
         night: the store's record of the last run of `nightly`.
         lacks: what the newest backup lacks, as in its manifest.
         taint: the mark of the newest backup, if it may have wrong data.
+        with_keys: the newest sound backups that have the key of a CA; None if they were not looked for, or not in time.
     """
 
     begun: datetime | None = None
@@ -220,6 +221,7 @@ class NewestBackups(NamedTuple):
     night: NightRecord | None = None
     lacks: tuple[str, ...] = ()
     taint: Taint | None = None
+    with_keys: tuple[BackupManifest, ...] | None = None
 
 
 def break_reason(previous: BackupManifest, present: CurrentData) -> str:

@@ -14,6 +14,7 @@ from nornir_etcd.pki.trust import CLUSTER, Trust
 
 CA_CERTIFICATES = ("ca.pem", "ca.crt")  # file names of cfssl and kubeadm; new files use cfssl's names
 CA_KEYS = ("ca-key.pem", "ca.key")
+TRUST = "trust.json"
 RUN_CERTS = "run `nornir-etcd certs` first"
 
 

@@ -48,14 +48,14 @@ class Consent(NamedTuple):
             has backups starts without data. With "loss", a part of the restored data would be missing or unusable,
             or a cluster ends without a last backup. With "certificates", a repair of certificates affects clients.
             With "clients", a cluster ends although it has clients. With "revert", the plan undoes what was set from a
-            commit that this copy of the workspace lacks.
+            commit that this copy of the workspace lacks. With "new-ca", etcd gets a CA that its clients do not trust.
         subject: the name of the affected cluster or host.
         text: a sentence that says what will happen.
         warnings: lines to show with the question of a restore, because the plan's notes only appear after the run.
         remedy: the steps that avoid a loss or a revert.
     """
 
-    kind: Literal["no-margin", "repair", "restore", "empty", "loss", "certificates", "clients", "revert"]
+    kind: Literal["no-margin", "repair", "restore", "empty", "loss", "certificates", "clients", "revert", "new-ca"]
     subject: str
     text: str
     warnings: tuple[str, ...] = ()

@@ -50,6 +50,9 @@ def restore(
     accept_loss: Annotated[
         bool, Option("Restore even if a part of the data would be missing or unusable, such as Secrets without a key.")
     ] = False,
+    accept_new_ca: Annotated[
+        bool, Option("Restore with another CA if the cluster's is in no backup. Its clients need new certificates.")
+    ] = False,
     confirm: Confirm = None,
     events: EventListener = None,
 ) -> "Report":
@@ -61,7 +64,8 @@ def restore(
     hosts. A restore always covers all members of a cluster, even with --hosts.
 
     If the control plane was built again, its API servers get the keys from the backup that they lack, and the workspace
-    gets the new CA of etcd. No CA or key on a host is replaced.
+    gets the new CA of etcd. No CA or key on a host is replaced. Keys that the backup lacks come from another backup of
+    the cluster.
 
     An unfinished restore is continued, unless you name other data. --abort calls it off, until the restored members
     have started.

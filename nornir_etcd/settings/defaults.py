@@ -229,9 +229,10 @@ class Settings(BaseModel):
     etcd_backup_identity: Annotated[str, BeforeValidator(backups.identity)] | None = None
     """File with the private key of one of `etcd_backup_recipients`. It is needed to check, test-restore, count or
     restore an encrypted backup, but not to save one."""
-    etcd_backup_content: Literal["all", "database"] = "all"
+    etcd_backup_content: Literal["all", "without-ca-keys", "database"] = "all"
     """What a backup contains. `all`: the database, the CAs with their keys, the manifests, and the API servers' keys
-    for tokens and for encryption. `database`: only the database."""
+    for tokens and for encryption. `without-ca-keys`, which `adopt --no-ca-key` sets: the same, but the private keys of
+    all CAs stay where they are. `database`: only the database."""
     etcd_backup_keep_last: Annotated[int, BeforeValidator(values.whole_number(1, 10000, "backups"))] = 7
     """Keep this many of the newest backups. Each new backup deletes those that none of the four rules keeps. The task
     save_snapshot keeps this many snapshots, and deletes older ones."""

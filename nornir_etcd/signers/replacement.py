@@ -5,9 +5,9 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from nornir_etcd.exceptions import PkiError
-from nornir_etcd.pki.store_content import CA_CERTIFICATES, CA_KEYS
+from nornir_etcd.pki.store_content import CA_CERTIFICATES, CA_KEYS, TRUST
 from nornir_etcd.signers import private_files
-from nornir_etcd.signers.store import BUNDLE, TRUST
+from nornir_etcd.signers.store import BUNDLE
 
 CLIENT_FILES = ("client.pem", "client-key.pem")
 _FORMER = (TRUST, BUNDLE, "authorities", "members", "apiservers", *CLIENT_FILES, *CA_KEYS, *CA_CERTIFICATES)

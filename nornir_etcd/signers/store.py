@@ -18,7 +18,7 @@ from nornir_etcd.pki import keys
 from nornir_etcd.pki import trust as trusts
 from nornir_etcd.pki.authority import Authority
 from nornir_etcd.pki.expired_ca import with_newest_versions
-from nornir_etcd.pki.store_content import CA_CERTIFICATES, CA_KEYS, RUN_CERTS, Pair, StoreContent
+from nornir_etcd.pki.store_content import CA_CERTIFICATES, CA_KEYS, RUN_CERTS, TRUST, Pair, StoreContent
 from nornir_etcd.pki.trust import CLUSTER, Trust
 from nornir_etcd.signers import private_files
 from nornir_etcd.signers.pairs import (
@@ -38,7 +38,6 @@ if TYPE_CHECKING:
     from nornir_etcd.pki.leaf import Leaf
 
 
-TRUST = "trust.json"
 BUNDLE = "trusted.pem"
 ANSIBLE_ROLE_PAIR = "etcd"  # The Ansible role stores etcd.pem and etcd-key.pem in the same folder.
 

@@ -13,7 +13,7 @@ from nornir_etcd.apply.data import recovery, restore
 from nornir_etcd.apply.data.apiserver_keys import add_keys
 from nornir_etcd.apply.data.backup import save_backup
 from nornir_etcd.apply.data.restore_ca import adopt_ca
-from nornir_etcd.apply.data.restore_data import restore_cas, restore_snapshot
+from nornir_etcd.apply.data.restore_data import restore_snapshot
 from nornir_etcd.apply.data.unpacked import UnpackedData
 from nornir_etcd.apply.deployment.await_member import await_member
 from nornir_etcd.apply.kubeadm_config import update_kubeadm_encryption
@@ -21,7 +21,6 @@ from nornir_etcd.apply.members.keep_urls import keep_urls
 from nornir_etcd.etcd_client.route import use_own_files
 from nornir_etcd.exceptions import CommandFailed, CommandMissing, StepFailed, one_line
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state, initial_cluster
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.observe.snapshots import Digests
@@ -31,6 +30,7 @@ from nornir_etcd.plan.data.disks import Recovery
 from nornir_etcd.plan.data.exchange import UnmovedHosts
 from nornir_etcd.plan.data.prerequisites import Commands, Prerequisites
 from nornir_etcd.plan.data.restoration import Restoration
+from nornir_etcd.signers.replacement import replace_cas
 from nornir_etcd.signers.store import store_of
 
 LEADER_STOP_DELAY_SECONDS = 1.0
@@ -98,13 +98,15 @@ def _fetch_backup(work: StepWork) -> None:
 
 @carries_out(
     Action.RESTORE_CAS,
-    needs="the controller's folder has no CA, and the backup has those of the cluster",
+    needs="the controller's folder lacks the cluster's CA or its key, and a backup has them",
     proof="the CAs are read again",
-    undo="none needed: nothing was replaced",
+    undo="move any former files back from the folder former-TIME in the controller's folder",
 )
 def _restore_cas(work: StepWork) -> None:
-    """Put the CAs of the fetched backup into the controller's folder."""
-    restore_cas(work.cluster, work.desired.get(UnpackedData).controller_files)
+    """Put the cluster's CAs from a backup into the controller's folder."""
+    store = store_of(work.cluster)
+    if cas := work.desired.get(UnpackedData).cas:
+        work.outcome.notes = tuple(filter(None, [replace_cas(store.directory, store.ca_files(cas))]))
 
 
 @carries_out(
@@ -119,7 +121,7 @@ def _adopt_ca(task: Task, work: StepWork) -> Result:
     The CA's key is copied only if the controller had that of the former CA.
     """
     stored = store_of(work.cluster).read()
-    had_key = stored.ca.key is not None if stored.known else work.restoration.has_ca_key
+    had_key = stored.ca.key is not None if stored.known else bool(work.restoration.cas)
     adopted = adopt_ca(task, work.cluster, work.member, copies_key=had_key)
     work.outcome.notes = tuple(filter(None, [adopted.result]))
     for host in work.hosts.values():
@@ -231,7 +233,7 @@ def _compare_data(task: Task, work: StepWork) -> Result:
 )
 def _add_keys(task: Task, work: StepWork) -> Result:
     """Give the host's API server the backup's keys that decrypt the restored data, and those that check its tokens."""
-    saved = work.desired.get(UnpackedData).saved_keys(layout(work.cluster.members[0].settings))
+    saved = work.desired.get(UnpackedData).apiserver_keys
     return add_keys(task, work.cluster, work.restoration.key_additions[task.host.name], saved)
 
 

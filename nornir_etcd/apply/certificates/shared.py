@@ -36,11 +36,11 @@ def read_sharing(nr: Nornir, cluster: Cluster, own: StoreContent) -> Sharing | N
     if not public_keys.exists():
         remedy = "run `nornir-etcd init . --yes`, which creates it"
         raise PkiError(f"{public_keys} is missing, and the shared CAs are encrypted for its keys", remedy=remedy)
-    recipients = tuple(read_recipients_file(public_keys))
+    recipients, skipped = read_recipients_file(public_keys)
     if not path.exists():
-        return Sharing(path, None, recipients, own, {})
+        return Sharing(path, None, tuple(recipients), own, {}, skipped)
     file = load_shared_file(textfile.read(path), path)
-    return Sharing(path, file, recipients, own, _decrypt(nr, cluster, file, path))
+    return Sharing(path, file, tuple(recipients), own, _decrypt(nr, cluster, file, path), skipped)
 
 
 def _decrypt(nr: Nornir, cluster: Cluster, file: SharedFile, path: Path) -> Maybe[Mapping[str, bytes]]:

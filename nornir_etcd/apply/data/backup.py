@@ -15,7 +15,13 @@ from nornir.core.inventory import Host
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.data.database import DatabaseStream, stream_database
-from nornir_etcd.apply.data.private_content import kubernetes_notes, read_private_content, with_private_content
+from nornir_etcd.apply.data.private_content import (
+    access_note,
+    ca_key_notes,
+    kubernetes_notes,
+    read_private_content,
+    with_private_content,
+)
 from nornir_etcd.apply.data.snapshot_facts import SnapshotFacts
 from nornir_etcd.backups.archive import SourceFile, save_archive
 from nornir_etcd.backups.catalogue import list_complete_backups, read_backup_history, save_record
@@ -47,6 +53,7 @@ from nornir_etcd.observe.cluster import observe_from_one_host
 from nornir_etcd.observe.metrics import observe_metrics
 from nornir_etcd.observe.snapshots import Digests
 from nornir_etcd.observe.v2_keys import has_v2_keys, may_serve_v2
+from nornir_etcd.plan.data.saved_cas import used_cas
 from nornir_etcd.plan.sides import new_record
 from nornir_etcd.report.figures import plural, size
 from nornir_etcd.report.model import BackupReport
@@ -232,14 +239,16 @@ def _save(
     if misdated:
         save_record(store, Backup(cluster.name, created_at).order, MisdatedBackups(ids=misdated))
     lacks = (*content.lacks, V2_KEYS) if v2_keys is True else content.lacks
+    cas = used_cas(cluster_state(cluster, observation))
     with source as database:
         snapshot = SnapshotFacts(cluster, member.name, database, history, observation, accept_new_line, compared)
         manifest = _backup_manifest(created_at, cluster, state, database)
-        manifest = manifest.model_copy(update={"releases": _running_releases(observation), "lacks": lacks})
+        manifest = manifest.model_copy(update={"releases": _running_releases(observation), "lacks": lacks, "cas": cas})
         manifest, files = with_private_content(manifest, content)
         sources = [SourceFile(DATABASE, KEY_MODE, database.size, snapshot.chunks()), *files]
         manifest = save_archive(store, manifest, sources, settings.etcd_backup_recipients, snapshot.describe)
-    notes = [*_lineage_notes(snapshot, misdated), *content.notes]
+    notes = [access_note(manifest, content), *_lineage_notes(snapshot, misdated), *content.notes]
+    notes += ca_key_notes(manifest, content, settings)
     if snapshot.has_kubernetes:
         notes += kubernetes_notes(content, cluster.name)
     if isinstance(v2_keys, Unknown):

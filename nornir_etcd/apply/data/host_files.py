@@ -1,7 +1,5 @@
 """Reads the files that a new machine needs to take a host's place: CAs with their keys, manifests, encryption keys."""
 
-import posixpath
-import re
 from collections.abc import Mapping
 from typing import NamedTuple
 
@@ -11,20 +9,23 @@ from nornir.core.inventory import Host
 from nornir_etcd.deployment.files.pod import to_host_path
 from nornir_etcd.exceptions import CommandFailed, RemoteError
 from nornir_etcd.model import apiserver
+from nornir_etcd.model.backup_keys import TOKEN_KEYS
 from nornir_etcd.model.backup_manifest import CONTROLLER
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.paths import Layout, layout
 from nornir_etcd.pki import trust as trusts
-from nornir_etcd.pki.store_content import CA_CERTIFICATES, CA_KEYS
+from nornir_etcd.pki.expired_ca import cas_in
+from nornir_etcd.pki.keys import without_keys
+from nornir_etcd.pki.store_content import CA_CERTIFICATES, CA_KEYS, TRUST
 from nornir_etcd.pki.trust import CLUSTER
-from nornir_etcd.signers.store import TRUST, store_of
+from nornir_etcd.settings import Settings
+from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.read_files import read_files
 from nornir_etcd.util.threads import ThreadPool
 
 # These are the file names that cfssl and kubeadm use in the folder of the CAs
 # (https://kubernetes.io/docs/setup/best-practices/certificates/).
 _PAIRS = ("ca", "front-proxy-ca")
-_SERVICE_ACCOUNTS = ("sa.key", "sa.pub", "sa-key.pem", "sa.pem")
 
 
 class PrivateFile(NamedTuple):
@@ -52,13 +53,21 @@ class HostFiles(NamedTuple):
     has_unreadable: bool
 
 
-def expected_files(paths: Layout) -> tuple[str, ...]:
+def expected_files(paths: Layout, *, with_ca_keys: bool) -> tuple[str, ...]:
     """Return the paths that a backup tries to read on a host. Most hosts have only some of them."""
-    pairs = [f"{name}{suffix}" for name in _PAIRS for suffix in (".crt", ".key", ".pem", "-key.pem")]
-    cas = [f"{paths.ca_dir}/{name}" for name in pairs]
-    etcd_cas = [f"{paths.etcd}/{name}" for name in (*CA_CERTIFICATES, *CA_KEYS)]
-    service_accounts = [f"{paths.ca_dir}/{name}" for name in _SERVICE_ACCOUNTS]
-    return tuple(dict.fromkeys((paths.definition, paths.apiserver_manifest, *cas, *etcd_cas, *service_accounts)))
+    general = [f"{paths.ca_dir}/{name}" for name in _PAIRS]
+    cas = [f"{stem}{suffix}" for stem in general for suffix in (".crt", ".pem")]
+    cas += [*(f"{paths.etcd}/{name}" for name in CA_CERTIFICATES), *paths.ca_keys]
+    ca_keys = [f"{stem}{suffix}" for stem in general for suffix in (".key", "-key.pem")]
+    ca_keys += [*(f"{paths.etcd}/{name}" for name in CA_KEYS), *paths.ca_keys.values()]
+    token_keys = [f"{paths.ca_dir}/{name}" for name in TOKEN_KEYS]
+    files = (paths.definition, paths.apiserver_manifest, *cas, *(ca_keys if with_ca_keys else ()), *token_keys)
+    return tuple(dict.fromkeys(files))
+
+
+def saves_ca_keys(settings: Settings) -> bool:
+    """Return whether backups have the private keys of the CAs."""
+    return settings.etcd_backup_content == "all"
 
 
 def read_controller_files(cluster: Cluster) -> list[PrivateFile]:
@@ -73,18 +82,10 @@ def read_controller_files(cluster: Cluster) -> list[PrivateFile]:
     files = {TRUST: trusts.dump_trust(store.trust)}
     for name, pair in store.authorities.items():
         folder = "" if name == CLUSTER else f"authorities/{name}/"
-        files |= {f"{folder}{CA_CERTIFICATES[0]}": pair.certificate or b"", f"{folder}{CA_KEYS[0]}": pair.key or b""}
+        files[f"{folder}{CA_CERTIFICATES[0]}"] = pair.certificate or b""
+        if saves_ca_keys(cluster.members[0].settings):
+            files[f"{folder}{CA_KEYS[0]}"] = pair.key or b""
     return [PrivateFile(f"{CONTROLLER}/{name}", 0o600, pem) for name, pem in files.items() if pem]
-
-
-def is_ca_file(name: str) -> bool:
-    """Return whether a path below the controller's folder is one that `read_controller_files` saves."""
-    return name == TRUST or re.sub("^authorities/[^/]+/", "", name) in {CA_CERTIFICATES[0], CA_KEYS[0]}
-
-
-def is_token_key(name: str) -> bool:
-    """Return whether a file in a backup is a key for the tokens of service accounts."""
-    return posixpath.basename(name) in _SERVICE_ACCOUNTS
 
 
 def read_files_of_hosts(hosts: Mapping[str, Host], config: Config, cluster: Cluster) -> HostFiles:
@@ -119,7 +120,10 @@ def _read_host(host: Host, config: Config, member: Member) -> tuple[dict[str, tu
     """
     paths = layout(member.settings)
     timeout = member.settings.etcd_host_timeout
-    files = read_files(host, config, (*expected_files(paths), paths.stopped), timeout)
+    with_ca_keys = saves_ca_keys(member.settings)
+    files = read_files(host, config, (*expected_files(paths, with_ca_keys=with_ca_keys), paths.stopped), timeout)
+    if not with_ca_keys:  # Some tools put a CA's key into the file of its certificate.
+        files |= {path: (mode, without_keys(pem)) for path, (mode, pem) in files.items() if cas_in([pem])}
     if stopped := files.pop(paths.stopped, None):  # A retirement stops the members before its last backup.
         files.setdefault(paths.definition, stopped)
     manifest = paths.apiserver_manifest

@@ -32,27 +32,35 @@ class KeyFile:
 
 
 class Recipients(NamedTuple):
-    """The public keys for a new key archive, and one line for each key of the workspace that cannot be used."""
+    """Public keys, each with the name by which the operator knows it, and one line for each key that cannot be used."""
 
-    keys: tuple[str, ...]
+    keys: dict[str, str]
     problems: tuple[str, ...]
 
 
 def find_recipients(nr: Nornir, cluster: Cluster) -> Recipients:
     """Return the public keys of the workspace and of the SSH logins. A damaged one does not stop a backup."""
     workspace = workspace_folder(nr.inventory.defaults.data)
-    keys: list[str] = []
-    problems = []
-    for name, read in ((PUBLIC_KEYS, read_recipients_file), (PRIVATE_KEY, encryption.public_keys_in)):
+    keys: dict[str, str] = {}
+    problems: list[str] = []
+    for name, read in ((PUBLIC_KEYS, read_recipients_file), (PRIVATE_KEY, _read_workspace_key)):
         try:
-            keys += read(workspace / name) if os.path.lexists(workspace / name) else ()
+            listed = read(workspace / name) if os.path.lexists(workspace / name) else Recipients({}, ())
         except NornirEtcdError as error:
             problems.append(f"{cluster.name}: the backup's keys are not encrypted for {name}: {error}")
+            continue
+        keys |= listed.keys
+        problems += (f"{cluster.name}: {problem}" for problem in listed.problems)
     for login in _login_keys(nr, cluster):
         with suppress(NornirEtcdError):  # The login reports a key that cannot be read, and age takes only some kinds.
             key = load_login_key(str(login.path), login.passphrase)
-            keys.append(encryption.checked_recipient(f"{key.get_name()} {key.get_base64()}", login.path))
-    return Recipients(tuple(dict.fromkeys(keys)), tuple(problems))
+            recipient = encryption.checked_recipient(f"{key.get_name()} {key.get_base64()}", login.path)
+            keys[recipient] = f"the login key {login.path}"
+    return Recipients(keys, tuple(problems))
+
+
+def _read_workspace_key(path: Path) -> Recipients:
+    return Recipients(dict.fromkeys(encryption.public_keys_in(path), PRIVATE_KEY), ())
 
 
 def find_identities(nr: Nornir, cluster: Cluster, manifest: BackupManifest) -> Maybe[list[Any]]:
@@ -118,10 +126,24 @@ def _login_key(host: Host, config: Config) -> KeyFile | None:
     return KeyFile(Path(path).expanduser(), extras.get("passphrase") or options.password) if path else None
 
 
-def read_recipients_file(path: Path) -> list[str]:
-    """Return the public keys in a recipients file of age. It raises NornirEtcdError if the file is unusable."""
-    lines = (line.strip() for line in textfile.read(path).splitlines())
-    numbered = [(number, line) for number, line in enumerate(lines, 1) if line and not line.startswith("#")]
-    if not numbered:
-        raise BackupError(str(path), expected="a public key", found="none", remedy="restore the file from Git")
-    return [encryption.checked_recipient(line, f"{path}, line {number}") for number, line in numbered]
+def read_recipients_file(path: Path) -> Recipients:
+    """Return the public keys in a recipients file of age. A line that age cannot use is skipped.
+
+    Raises:
+        NornirEtcdError: the file cannot be read, or has no usable key.
+    """
+    keys = {}
+    errors = []
+    for number, line in enumerate(map(str.strip, textfile.read(path).splitlines()), 1):
+        if not line or line.startswith("#"):
+            continue
+        try:
+            key = encryption.checked_recipient(line, f"{path}, line {number}")
+        except BackupError as error:
+            errors.append(error)
+        else:
+            keys[key] = f"{encryption.recipient_name(line)} in {path.name}"
+    if not keys:
+        no_key = BackupError(str(path), expected="a public key", found="none", remedy="restore the file from Git")
+        raise next(iter(errors), no_key)
+    return Recipients(keys, tuple(f"a key is skipped: {error}" for error in errors))

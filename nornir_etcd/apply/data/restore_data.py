@@ -3,13 +3,12 @@
 import posixpath
 import secrets
 import shutil
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.data.host_files import is_ca_file
 from nornir_etcd.apply.data.unpacked import SnapshotUpload
 from nornir_etcd.etcd.durations import seconds_to_read
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
@@ -19,8 +18,6 @@ from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.paths import RESTORED_INFIX, layout
 from nornir_etcd.plan.data.prerequisites import Commands, usual_commands
 from nornir_etcd.plan.data.restoration import REVISION_BUMP, Restoration
-from nornir_etcd.settings.problems import short_repr
-from nornir_etcd.signers import private_files
 from nornir_etcd.ssh.upload import upload, use_upload
 from nornir_etcd.util.shell_scripts import PLACING, load_scripts, shell_call
 
@@ -30,32 +27,6 @@ TOOL_PASSES = 3
 """How often that tool goes through the database: to copy it, to check it, and to find its newest revision."""
 _BIG_ENDIAN = ("linux/s390x", "linux/ppc64", "linux/sparc64")
 """The big-endian platforms. Among them, etcd has releases only for s390x."""
-
-
-def restore_cas(cluster: Cluster, contents: Mapping[str, bytearray]) -> None:
-    """Write the CAs of a backup into the controller's certificate folder, which has no CA yet.
-
-    Args:
-        cluster: the cluster to restore.
-        contents: the backup's files for that folder, by their path in it.
-
-    Raises:
-        BackupError: the backup has other files for that folder. Nothing is written.
-        PkiError: the folder cannot be written.
-    """
-    directory = Path(cluster.members[0].settings.generate_certs_dir)
-    files = {directory / name: bytes(content) for name, content in sorted(contents.items())}
-    # Only CA files are accepted, because the folder also holds cfssl and the rules that keep its keys out of Git.
-    for name in contents:
-        if not is_ca_file(name):
-            raise BackupError(
-                f"the backup's files for {directory}",
-                expected="only CAs",
-                found=short_repr(name),
-                remedy="use another backup, and check who can write to the store",
-            )
-    with private_files.lock_for_writing(*dict.fromkeys((directory, *(path.parent for path in files)))):
-        private_files.write_private_files(*files.items())
 
 
 def discard_earlier_download(cluster: Cluster) -> None:

@@ -8,7 +8,8 @@ import re
 import shutil
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
+from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -20,14 +21,13 @@ from nornir_etcd.backups.folder import file_errors
 from nornir_etcd.backups.snapshot import Snapshot, file_status, open_snapshot
 from nornir_etcd.backups.store import backup_store
 from nornir_etcd.backups.stream import CHUNK_BYTES, USABLE_PERCENT
-from nornir_etcd.backups.unpack import Write
+from nornir_etcd.backups.unpack import CreateFile, Write
 from nornir_etcd.deployment.files.pod import MAX_FILE_BYTES
 from nornir_etcd.etcd.database import file_reader, read_meta
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.backup_manifest import CONTROLLER, DATABASE, BackupManifest, File
-from nornir_etcd.model.key_files import SavedKeys, saved_keys
-from nornir_etcd.model.paths import Layout
-from nornir_etcd.pki.store_content import CA_CERTIFICATES, CA_KEYS
+from nornir_etcd.model.key_files import SavedKeys
+from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.report.figures import size as size_text
 from nornir_etcd.settings import Settings
 
@@ -73,41 +73,73 @@ class SnapshotUpload(NamedTuple):
             yield piece
 
 
+@dataclass(repr=False)
+class BackupFiles:
+    """The files of a backup besides its database.
+
+    Attributes:
+        controller: the files from the controller's certificate folder, by their path in that folder.
+        hosts: the files from the hosts, by host and path.
+    """
+
+    controller: dict[str, bytes] = field(default_factory=dict)
+    hosts: dict[str, dict[str, bytes]] = field(default_factory=dict)
+
+    @contextmanager
+    def create_file(self, name: str) -> Iterator[Write]:
+        """Yield the function that takes the content of a file in the archive. Other files are discarded."""
+        content = bytearray()
+        yield len if name == DATABASE else partial(_keep_start, content)
+        if name.startswith(f"{CONTROLLER}/"):
+            self.controller[name.removeprefix(f"{CONTROLLER}/")] = bytes(content)
+        elif parts := re.fullmatch("hosts/([^/]+)(/.+)", name):
+            self.hosts.setdefault(parts[1], {})[parts[2]] = bytes(content)
+
+
+def read_backup_files(
+    settings: Settings,
+    manifest: BackupManifest,
+    begin: Callable[[int], Callable[[int], None]],
+    identities: Sequence[Any],
+) -> BackupFiles:
+    """Download and verify a backup, without keeping its database. For the rest, see `UnpackedData.read_backup`."""
+    files = BackupFiles()
+    _unpack(settings, manifest, files.create_file, begin, identities)
+    return files
+
+
+def _unpack(
+    settings: Settings,
+    manifest: BackupManifest,
+    create_file: CreateFile,
+    begin: Callable[[int], Callable[[int], None]],
+    identities: Sequence[Any],
+) -> None:
+    progress = begin(manifest.archive.size if manifest.archive else 0)
+    store = backup_store(settings)
+    unpack_archive(store, manifest, _identity(settings), create_file, progress, key_archive_identities=identities)
+
+
 class UnpackedData:
     """The data that one run restores to one cluster. It is empty until a file or a backup is read.
 
     Attributes:
         database: the database.
-        controller_files: the backup's files for the controller's certificate folder, by their path in that folder.
-        host_files: the backup's files from the hosts, by host and path.
+        files: the other files of the backup.
+        cas: the CAs that the controller's folder gets, from this backup or another; None if it gets none.
+        apiserver_keys: the keys that the API servers may get, from this backup or another.
     """
 
     def __init__(self) -> None:
         self.database: SnapshotUpload | None = None
-        self.controller_files: dict[str, bytearray] = {}
-        self.host_files: dict[str, dict[str, bytearray]] = {}
+        self.files = BackupFiles()
+        self.cas: StoreContent | None = None
+        self.apiserver_keys = SavedKeys()
         self._opened = ExitStack()
 
-    @property
-    def ca_certificates(self) -> tuple[bytes, ...]:
-        """The certificates of the controller's CAs in the backup."""
-        return tuple(bytes(pem) for name, pem in self.controller_files.items() if Path(name).name in CA_CERTIFICATES)
-
-    @property
-    def has_ca_key(self) -> bool:
-        """Whether the backup shows that the controller had the key of a CA."""
-        return any(Path(name).name in CA_KEYS for name in self.controller_files)
-
-    def saved_keys(self, paths: Layout) -> SavedKeys:
-        """Return the API servers' keys in the backup. `paths` says where their hosts had the manifest and the CA."""
-        files = {host: {path: bytes(text) for path, text in own.items()} for host, own in self.host_files.items()}
-        return saved_keys(files, paths)
-
     def close(self) -> None:
-        """Release the data and its space."""
+        """Release the database and its space."""
         self.database = None
-        self.controller_files = {}
-        self.host_files = {}
         self._opened.close()
 
     def read_file(
@@ -151,33 +183,24 @@ class UnpackedData:
         folder = folder_with_room(settings, entry.size)
         with file_errors(folder):
             file = self._opened.enter_context(tempfile.TemporaryFile(dir=folder, buffering=0))  # noqa: SIM115 - see close
-        controller_files: dict[str, bytearray] = {}
-        host_files: dict[str, dict[str, bytearray]] = {}
+        files = BackupFiles()
 
         @contextmanager
-        def create_file(name: str) -> Iterator[Write]:
-            if name == DATABASE:
-                with file_errors(folder), os.fdopen(file.fileno(), "wb", closefd=False) as buffered:
-                    yield file_errors(folder)(buffered.write)
-            elif name.startswith(f"{CONTROLLER}/"):
-                yield controller_files.setdefault(name.removeprefix(f"{CONTROLLER}/"), bytearray()).extend
-            elif parts := re.fullmatch("hosts/([^/]+)(/.+)", name):
-                yield partial(_keep_start, host_files.setdefault(parts[1], {}).setdefault(parts[2], bytearray()))
-            else:
-                yield len
+        def create_database() -> Iterator[Write]:
+            with file_errors(folder), os.fdopen(file.fileno(), "wb", closefd=False) as buffered:
+                yield file_errors(folder)(buffered.write)
 
-        report_progress = begin(manifest.archive.size if manifest.archive else 0)
-        store = backup_store(settings)
-        identity = _identity(settings)
-        unpack_archive(store, manifest, identity, create_file, report_progress, key_archive_identities=identities)
+        def create_file(name: str) -> AbstractContextManager[Write]:
+            return create_database() if name == DATABASE else files.create_file(name)
+
+        _unpack(settings, manifest, create_file, begin, identities)
         is_big_endian = False
         with file_errors(folder), suppress(ValueError):  # If it is no database, etcd's restore tool reports that.
             is_big_endian = read_meta(file_reader(file)).layout.is_big_endian
         path = Path(f"/proc/self/fd/{file.fileno()}")
         snapshot = Snapshot(file, f"backup {manifest.backup.id}", path, entry.size, is_big_endian)
         self.database = SnapshotUpload.of(snapshot, entry.sha256)
-        self.controller_files = controller_files
-        self.host_files = host_files
+        self.files = files
         return self.database
 
 

@@ -5,10 +5,12 @@ from datetime import datetime
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import NOTHING, Check, Checks, ClusterState, Finding, Findings, declared
-from nornir_etcd.model.backup_manifest import NO_KEY, UNREAD_FILES, V2_KEYS, V2_REMEDY
+from nornir_etcd.model.backup_keys import has_ca_key
+from nornir_etcd.model.backup_manifest import NO_KEY, UNREAD_FILES, V2_KEYS, V2_REMEDY, Ca
 from nornir_etcd.model.backup_order import MAX_CLOCK_SKEW, is_in_future
-from nornir_etcd.model.lineage import break_remedy, break_text, current_data_of
+from nornir_etcd.model.lineage import NewestBackups, break_remedy, break_text, current_data_of
 from nornir_etcd.plan.data.progress import interrupted_hosts
+from nornir_etcd.plan.data.saved_cas import used_cas
 from nornir_etcd.plan.member_data import suspects
 from nornir_etcd.plan.members.absence import restore_remedy
 from nornir_etcd.report.figures import DAY, HOUR, duration, plural
@@ -116,10 +118,57 @@ def _check_content(check: Check) -> Findings:
     if UNREAD_FILES in newest.lacks:
         problem = "the newest backup is incomplete: a file with a CA or a key could not be read on a host"
         return check.critical(problem, "repair the file that `nornir-etcd backup create` names, and run it again")
-    if NO_KEY in newest.lacks:
+    if NO_KEY in newest.lacks and not _cas_without_backup(check, newest):  # Otherwise `backup.keys` has this remedy.
         problem = "the newest backup has no CAs and keys, because the workspace has no key to encrypt them for"
         return check.advice(problem, "run `nornir-etcd init . --yes`, which creates one")
     return ()
+
+
+@check.cluster("backup.keys", NOTHING, "warning", settings=("etcd_backup_content",), only=declared)
+def _check_keys(check: Check) -> Findings:
+    """Does a backup have the private key of the CA that etcd uses?
+
+    It does not apply if there are no backups, if `etcd_backup_content` declines these keys, or if neither the workspace
+    nor a host of an adopted cluster has the key.
+
+    Cause: The backups come from a copy of the workspace that lacks the key, or the CA was replaced after the last one,
+    or there is no key to encrypt it for. After the loss of the CA's key, a restore would lock out every client.
+
+    Remedy: Run `nornir-etcd backup create` in a copy of the workspace that has the key.
+    """
+    newest = check.facts.backups
+    if newest is None or isinstance(newest, Unknown) or newest.begun is None or not _expected_cas(check):
+        return ()
+    remedy = "run `nornir-etcd backup create`"
+    if NO_KEY in newest.lacks:
+        remedy = f"run `nornir-etcd init . --yes`, which creates a key to encrypt it for; then {remedy}"
+    if not _can_save_ca_key(check):
+        remedy += " in the copy of the workspace that has the key"
+    if newest.with_keys is None:
+        return check.unknown("the store is too slow to find a backup with the key of etcd's CA", remedy)
+    if missing := _cas_without_backup(check, newest):
+        names = " and ".join(repr(ca.subject) for ca in missing)
+        return check.warning(f"no backup has the private key of the CA {names}", remedy)
+    holder = next(manifest for manifest in newest.with_keys if has_ca_key(manifest, _expected_cas(check)[0]))
+    return check.ok(f"backup {holder.backup.id} has the private key of etcd's CA", backup=holder.backup.id)
+
+
+def _expected_cas(check: Check) -> tuple[Ca, ...]:
+    """Return the CAs whose keys a backup should have."""
+    state = check.state
+    is_expected = state.cluster.managed or _can_save_ca_key(check)
+    return used_cas(state) if is_expected and state.members[0].settings.etcd_backup_content == "all" else ()
+
+
+def _can_save_ca_key(check: Check) -> bool:
+    on_hosts = (member.host.has(key) for member in check.state.members for key in member.paths.ca_keys.values())
+    return check.facts.has_ca_key or any(on_hosts)
+
+
+def _cas_without_backup(check: Check, newest: NewestBackups) -> list[Ca]:
+    if newest.with_keys is None:
+        return []
+    return [ca for ca in _expected_cas(check) if not any(has_ca_key(manifest, ca) for manifest in newest.with_keys)]
 
 
 @check.cluster("backup.tainted", NOTHING, "warning", only=declared)

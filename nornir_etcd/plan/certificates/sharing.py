@@ -41,6 +41,7 @@ class Sharing:
         recipients: the public keys that are to read it.
         own: the controller's CAs, completed with those of the hosts.
         keys: the file's private keys, by the name of their CA; unknown if this machine cannot decrypt them.
+        skipped: a note for each line of the public keys' file that cannot be used.
     """
 
     path: Path
@@ -48,6 +49,7 @@ class Sharing:
     recipients: tuple[str, ...]
     own: StoreContent
     keys: Maybe[Mapping[str, bytes]] = field(repr=False)
+    skipped: tuple[str, ...] = ()
 
 
 def import_first(

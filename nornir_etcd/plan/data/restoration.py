@@ -52,8 +52,9 @@ class Restoration(NamedTuple):
         compressed_size: about how many bytes the database has with zstd.
         newest: the highest revision in the cluster's backups. The cluster may have continued from an earlier restore.
         checksum: whether the file ends with its SHA-256. The database of a data directory does not.
-        cas: the certificates of the CAs that were unpacked from the backup for the controller.
-        has_ca_key: whether the key of a CA was unpacked with them.
+        cas: the certificates of the CAs that the controller gets from a backup, with keys. The signing one is first.
+        cas_from: the name of that backup, which need not be the one with the data.
+        new_ca: why the cluster would get another CA than its clients trust, with the steps that avoid it.
         key_additions: the keys of the backup that API servers get, by host.
         key_refusals: why the files for these keys cannot be written.
         kubeadm_key_file: the EncryptionConfiguration that a restore has given all API servers of kubeadm, or will give
@@ -75,7 +76,8 @@ class Restoration(NamedTuple):
     newest: int = 0
     checksum: bool = True
     cas: tuple[bytes, ...] = ()
-    has_ca_key: bool = False
+    cas_from: str = "the backup"
+    new_ca: Fault | None = None
     key_additions: Mapping[str, KeyAdditions] = {}
     key_refusals: tuple[Refusal, ...] = ()
     kubeadm_key_file: str = ""

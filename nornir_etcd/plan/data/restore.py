@@ -144,8 +144,15 @@ def _plan_data(desired: DesiredState, state: ClusterState, restoration: Restorat
     waves = (*swapping, *_finishing_waves(state, restoration, members, stops_clients=bool(replaced)))
     consent = Consent("restore", state.name, consequence(desired, state, restoration), notes)
     # A restore that has begun is not held up, because etcd may be down until it continues.
-    losses = () if progress.is_continued(state, restoration.token) else loss_consents(state.name, restoration.losses)
+    losses = () if progress.is_continued(state, restoration.token) else _loss_consents(state.name, restoration)
     return Plan(tuple(filter(None, waves)), notes=notes, consents=(*losses, consent))
+
+
+def _loss_consents(cluster: str, restoration: Restoration) -> tuple[Consent, ...]:
+    losses = loss_consents(cluster, restoration.losses)
+    if restoration.new_ca is None:
+        return losses
+    return (Consent("new-ca", cluster, restoration.new_ca.reason, remedy=restoration.new_ca.remedy), *losses)
 
 
 def _finishing_waves(

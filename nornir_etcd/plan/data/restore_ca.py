@@ -1,6 +1,6 @@
 """Decides where the controller gets the cluster's CA for a restore, if it has none or an outdated one.
 
-A new controller gets it from the backup. But if the tool of an adopted cluster has built that cluster again, the hosts
+A new controller gets it from a backup. But if the tool of an adopted cluster has built that cluster again, the hosts
 have a new CA, which their other certificates need. So the controller takes theirs, and no host gets another CA.
 """
 
@@ -18,19 +18,38 @@ from nornir_etcd.plan.step import Step
 
 def ca_step(state: ClusterState, store: StoreContent, restoration: Restoration) -> Step | None:
     """Return the step that gives the controller the cluster's CA; None if it has that CA, or cannot get it."""
-    # Without its key, the backup's CA cannot issue a client certificate, so the controller needs one from a host.
-    if members := hosts_with_other_ca(state, store.known or (restoration.cas if restoration.has_ca_key else ())):
+    if members := hosts_with_other_ca(state, store.known or restoration.cas):
         source = max(members, key=lambda member: member.host.has(member.paths.ca_keys[member.paths.trusted_ca]))
         reason = f"to copy etcd's CA to {store.directory}"
         if store.known:
             reason = f"the hosts have a new CA for etcd: {store.directory} gets it, and keeps the old one"
         return Step(source.name, Action.ADOPT_CA, reason)
-    # With the other cluster's CA, every client of a new copy could read the original too.
-    is_copy = restoration.manifest is not None and restoration.manifest.cluster != state.name
-    has_certificates = any(member.host.has(member.paths.trusted_ca) for member in state.members)
-    if restoration.cas and (store.is_borrowed or not store.known) and (has_certificates or not is_copy):
-        return Step("", Action.RESTORE_CAS, "to give the controller the cluster's CAs from the backup")
+    if restoration.cas and (
+        lacks_signing_key(state, store) or (state.cluster.managed and not _has_signer(store, restoration))
+    ):
+        return Step("", Action.RESTORE_CAS, f"to give the controller the cluster's CAs from {restoration.cas_from}")
     return None
+
+
+def _has_signer(store: StoreContent, restoration: Restoration) -> bool:
+    return ca_fingerprints(store.ca.certificate or b"") == ca_fingerprints(restoration.cas[0])
+
+
+def has_no_certificates(state: ClusterState) -> bool:
+    """Whether no host of a cluster that this program manages shows a CA, so that the restore decides about it."""
+    return state.cluster.managed and not any(member.host.has(member.paths.trusted_ca) for member in state.members)
+
+
+def lacks_signing_key(state: ClusterState, store: StoreContent) -> bool:
+    """Whether the controller needs the CAs' keys from a backup.
+
+    A folder that has only the certificates may be meant to be without keys. It only gets them if a host needs a
+    signature.
+    """
+    if store.is_borrowed or not store.known:
+        return True
+    needs_signature = not all(member.host.has(member.paths.certificate) for member in state.members)
+    return state.cluster.managed and store.ca.key is None and needs_signature
 
 
 def hosts_with_other_ca(state: ClusterState, known: Iterable[bytes] = ()) -> list[MemberState]:

@@ -29,7 +29,8 @@ def consequence(desired: DesiredState, state: ClusterState, restoration: Restora
     downtime = "etcd would stop meanwhile"
     if any(member.host.apiserver is not None for member in state.members):
         downtime = "etcd and its API servers would stop meanwhile"
-    return "; ".join((replaced, loss, downtime, *_added_keys(restoration), *_key_problems(restoration)))
+    new_ca = [restoration.new_ca.reason] if restoration.new_ca else []
+    return "; ".join((replaced, loss, downtime, *new_ca, *_added_keys(restoration), *_key_problems(restoration)))
 
 
 def only_retired_data(state: ClusterState) -> dict[str, str]:
@@ -172,6 +173,8 @@ def notes_afterwards(desired: DesiredState, before: ClusterState, restoration: R
     """Yield what a finished restore has restored, and what is left for the operator to do."""
     if (manifest := restoration.manifest) is not None:
         yield f"the backup was {backup_age(desired, manifest)}, and had {_content(before, manifest)}"
+    if restoration.new_ca:
+        yield "etcd's CA has changed: give clients that CA and new certificates, and run `nornir-etcd backup create`"
     yield from _key_problems(restoration)
     yield from _warnings(before, restoration)
 

@@ -16,13 +16,17 @@ from nornir_etcd.engine.progress import progress_callback
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.etcd.encryption_counts import EncryptionCount
 from nornir_etcd.exceptions import BackupError, one_line
-from nornir_etcd.model.key_files import KeyFiles
+from nornir_etcd.model.key_files import KeyFiles, saved_keys
 from nornir_etcd.model.later_writes import REPLACED_SINCE
 from nornir_etcd.observe.parallel import run_on_hosts
+from nornir_etcd.pki.store_content import CA_CERTIFICATES
 from nornir_etcd.plan.data.progress import is_continued
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.data.restore_apiservers import with_key_plan
-from nornir_etcd.plan.data.restore_ca import hosts_with_other_ca
+from nornir_etcd.plan.data.restore_ca import has_no_certificates, hosts_with_other_ca, lacks_signing_key
+from nornir_etcd.plan.data.restore_notes import is_continuing
+from nornir_etcd.runbooks.commands.key_search import KeySearch
+from nornir_etcd.runbooks.commands.restore_cas import with_cas
 from nornir_etcd.unknown import Unknown
 
 _NO_CA = Unknown("the controller lacked the cluster's CA")
@@ -42,14 +46,17 @@ def with_keys(situation: Situation, restoration: Restoration) -> Restoration:
         for member in state.members
         if member.host.error is None and (member.host.apiserver or member.host.has(member.paths.apiserver_stopped))
     ]
-    needs_files = bool(hosts or not situation.content.known) and state.cluster.has_mutual_tls
+    manifest = restoration.manifest
+    # An earlier release's manifest does not name the CA, which the hosts are about to get.
+    is_unnamed = manifest is not None and manifest.ca_keys is None and has_no_certificates(state)
+    needs_cas = lacks_signing_key(state, situation.content) or is_unnamed
+    needs_files = bool(hosts or needs_cas) and state.cluster.has_mutual_tls
     if restoration.controller_refusal:  # The backup cannot be read. If a host lacks its data, the plan is refused.
         return restoration._replace(uncounted=restoration.controller_refusal.reason if hosts else "")
     if is_confirmed and not needs_files:  # etcd may be down until the restore continues.
         return restoration
     data = situation.desired.get(UnpackedData)
     counts: tuple[EncryptionCount, ...] = ()
-    manifest = restoration.manifest
     identities = find_identities(situation.nr, situation.cluster, manifest) if manifest and needs_files else []
     if isinstance(identities, Unknown):  # A lost key must not cost more than a backup without these files.
         restoration = restoration._replace(key_warnings=(f"{restoration.name}: {locked_text(identities)}",))
@@ -60,14 +67,24 @@ def with_keys(situation: Situation, restoration: Restoration) -> Restoration:
         if needs_files and not is_confirmed and data.database is None:
             raise
         restoration = restoration._replace(uncounted=one_line(error))
-    restoration = restoration._replace(cas=data.ca_certificates, has_ca_key=data.has_ca_key)
+    search = KeySearch(situation, manifest)
+    restoration = with_cas(situation, restoration, search)
+    saved_cas = [pem for name, pem in data.files.controller.items() if name.endswith(CA_CERTIFICATES)]
     # A cluster that was built again may have the old one's ID, and its keys cannot be compared without its CA.
-    if hosts_with_other_ca(state, known_cas := situation.content.known or restoration.cas):
+    if hosts_with_other_ca(state, known_cas := situation.content.known or restoration.cas or saved_cas):
         restoration = restoration._replace(history=REPLACED_SINCE if known_cas else _NO_CA)
     answers = run_on_hosts(situation.nr, read_key_files, hosts=hosts, cluster=situation.cluster)
     files = {host: answer for host, answer in answers.items() if isinstance(answer, KeyFiles)}
-    saved = data.saved_keys(state.members[0].paths)
-    restoration = with_key_plan(restoration, state, counts, saved, files)
+    saved = saved_keys(data.files.hosts, state.members[0].paths)
+    planned = with_key_plan(restoration, state, counts, saved, files)
+    may_lack_keys = planned.losses != restoration.losses or not is_continuing(state, restoration)
+    if files and saved.config is None and may_lack_keys and (other := search.find_apiserver_keys()):
+        source, saved = other
+        warning = f"{restoration.name} lacks the API servers' keys, so those of backup {source.backup.id} are used"
+        restoration = restoration._replace(key_warnings=(*restoration.key_warnings, warning))
+        planned = with_key_plan(restoration, state, counts, saved, files)
+    data.apiserver_keys = saved
+    restoration = planned
     scripts = {host: check_script(files[host], added, saved) for host, added in restoration.key_additions.items()}
     return restoration._replace(key_refusals=tuple(unwritable_refusals(situation.nr, scripts)))
 

@@ -45,7 +45,7 @@ def with_restore_outcome(progress: ClusterProgress) -> ClusterProgress:
     planned = progress.plan
     if situation.run.dry_run:  # A dry run asks no question, so it shows the question's text as a note.
         confirmations = situation.run.options.confirmations
-        refused = [confirmations.refusal(consent) for consent in planned.consents if consent.kind == "loss"]
+        refused = [confirmations.refusal(consent) for consent in planned.consents if consent.kind in {"loss", "new-ca"}]
         texts = [consent.text for consent in planned.consents if consent.kind == "restore"]
         texts += [f"the restore would be refused: {refusal.remedy}" for refusal in refused if refusal]
         return replace(progress, notes=(*progress.notes, *texts))

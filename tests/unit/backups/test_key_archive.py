@@ -15,7 +15,7 @@ from nornir.core.inventory import ConnectionOptions, Defaults, Groups, Host, Hos
 
 from nornir_etcd.apply.data.host_files import PrivateFile
 from nornir_etcd.apply.data.keyring import find_identities, find_recipients
-from nornir_etcd.apply.data.private_content import PrivateContent, kubernetes_notes, with_private_content
+from nornir_etcd.apply.data.private_content import PrivateContent, access_note, kubernetes_notes, with_private_content
 from nornir_etcd.backups.archive import SourceFile, save_archive, unpack_archive
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.exceptions import BackupDamaged
@@ -50,7 +50,7 @@ def login_key(path, key, passphrase=None):
 
 
 def save(store, recipients, packed_for="east"):
-    packed, files = with_private_content(manifest(cluster=packed_for), PrivateContent(FILES, tuple(recipients)))
+    packed, files = with_private_content(manifest(cluster=packed_for), PrivateContent(FILES, dict.fromkeys(recipients)))
     content = database(4096)
     sources = [SourceFile(DATABASE, 0o600, len(content), [content]), *files]
     return save_archive(store, packed.model_copy(update={"cluster": "east"}), sources, ())
@@ -115,7 +115,7 @@ def test_the_login_key_opens_the_keys_after_the_workspace_is_lost(tmp_path, kind
             extras = {}
             (tmp_path / name / "ssh_config").write_text(f"IdentityFile {tmp_path}/login\n")
     recipients = find_recipients(*machine(tmp_path / "old", **extras))
-    assert (len(recipients.keys), recipients.keys[-1], recipients.problems) == (2, public, ())
+    assert (len(recipients.keys), [*recipients.keys][-1], recipients.problems) == (2, public, ())
     store = FolderStore(tmp_path / "store")
     saved = save(store, recipients.keys)
     assert unpack(store, saved, find_identities(*machine(tmp_path / "new", **extras), saved))[CA_KEY] == SECRET
@@ -126,7 +126,7 @@ def test_a_login_key_that_age_does_not_take_is_left_out(tmp_path, kind):
     if kind != "missing":
         key = ec.generate_private_key(ec.SECP256R1()) if kind == "ecdsa" else rsa.generate_private_key(65537, 1024)  # noqa: S505
         login_key(tmp_path / "login", key)
-    assert find_recipients(*machine(tmp_path, key_file=str(tmp_path / "login"))) == ((), ())
+    assert find_recipients(*machine(tmp_path, key_file=str(tmp_path / "login"))) == ({}, ())
 
 
 def test_a_clone_encrypts_for_the_public_half_and_names_the_key_that_it_lacks(tmp_path):
@@ -136,7 +136,7 @@ def test_a_clone_encrypts_for_the_public_half_and_names_the_key_that_it_lacks(tm
     colleague = key_file(tmp_path / "colleague")
     (tmp_path / "backup.pub").write_text(f"# ours\n{public}\n\n {colleague} \n", encoding="utf-8-sig", newline="\r\n")
     nr, cluster = machine(tmp_path)
-    assert find_recipients(nr, cluster) == ((public, colleague), ())
+    assert find_recipients(nr, cluster) == ({key: f"{key} in backup.pub" for key in (public, colleague)}, ())
     saved = save(FolderStore(tmp_path / "store"), (public, colleague))
     locked = find_identities(nr, cluster, saved)
     assert isinstance(locked, Unknown)
@@ -150,8 +150,44 @@ def test_a_damaged_public_half_is_named_without_its_text_and_the_other_keys_are_
     private = (tmp_path / "certs/backup.key").read_text()
     (tmp_path / "backup.pub").write_text(private)
     keys, (problem,) = find_recipients(*machine(tmp_path))
-    assert keys == (private.split()[3],)
+    assert keys == {private.split()[3]: "certs/backup.key"}
     assert problem == Mentions("backup.pub, line 2", "public key", without=["AGE-SECRET"])
+
+
+def public_line(key):
+    return key.public_bytes(ssh.Encoding.OpenSSH, ssh.PublicFormat.OpenSSH).decode()
+
+
+@pytest.mark.parametrize(
+    ("line", "cause"),
+    [
+        (public_line(rsa.RSAPublicNumbers(65537, 2**6143 + 1).public_key()), "2048 to 4096 bits, found 6144 bits"),
+        (public_line(rsa.RSAPublicNumbers(65537, 2**1023 + 1).public_key()), "found 1024 bits"),
+        (public_line(ec.derive_private_key(7, ec.SECP256R1()).public_key()), "found ecdsa-sha2-nistp256"),
+        ("ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAA", "copy the whole line"),
+        ("<<<<<<< HEAD", "expected a public key"),
+    ],
+    ids=["long", "short", "ecdsa", "cut", "conflict"],
+)
+def test_a_line_that_age_cannot_use_is_skipped_and_named(tmp_path, line, cause):
+    colleague = public_line(ed25519.Ed25519PrivateKey.generate().public_key())
+    (tmp_path / "backup.pub").write_text(f"{line}\n{colleague} bob@example.org\n")
+    keys, (problem,) = find_recipients(*machine(tmp_path))
+    assert keys == {colleague: "bob@example.org in backup.pub"}
+    assert problem == Mentions("skipped", "backup.pub, line 1", cause)
+
+
+def test_one_line_names_who_can_decrypt_and_whether_the_database_needs_a_key(tmp_path):
+    create_workspace(tmp_path)
+    login_key(tmp_path / "login", ed25519.Ed25519PrivateKey.generate())
+    keys = find_recipients(*machine(tmp_path, key_file=str(tmp_path / "login"))).keys
+    saved = save(FolderStore(tmp_path / "store"), keys)
+    readable = "east: the backup's database is readable without a key"
+    names = f"certs/backup.key, the login key {tmp_path}/login"
+    assert access_note(saved, PrivateContent(FILES, keys)) == f"{readable}; its CAs and keys are encrypted for {names}"
+    assert access_note(manifest(), PrivateContent()) == readable
+    whole = manifest().model_copy(update={"recipients": (f"{[*keys][-1]} bob@example.org",)})
+    assert access_note(whole, PrivateContent(FILES)) == Mentions("including its database, is encrypted for bob@example")
 
 
 def test_a_backup_of_kubernetes_without_the_key_for_tokens_says_so():

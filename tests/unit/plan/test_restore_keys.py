@@ -226,7 +226,7 @@ def test_the_controller_takes_the_ca_of_an_adopted_cluster_only_if_all_hosts_hav
         (empty_store(), old.ca, Action.ADOPT_CA),
         (empty_store(), new.ca, Action.RESTORE_CAS),
     ):
-        step = ca_step(state, store, BACKUP._replace(cas=(ca.pem,), has_ca_key=True))
+        step = ca_step(state, store, BACKUP._replace(cas=(ca.pem,)))
         assert step is not None
         assert step.action is action
     new.files["node3"] = kubeadms().files["node3"]

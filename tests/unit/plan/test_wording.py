@@ -11,7 +11,7 @@ from tests.unit.plan.restores import BACKUP, planned, running
 def test_a_restore_that_brings_the_old_ca_back_announces_no_new_one() -> None:
     world = running()
     world.store = empty_store()
-    _, plan = planned(world, BACKUP._replace(cas=(authority().pem,), has_ca_key=True))
+    _, plan = planned(world, BACKUP._replace(cas=(authority().pem,)))
     assert {step.reason for step in plan.steps if step.action == "issue-certificate"} == {"its certificate: missing"}
 
 

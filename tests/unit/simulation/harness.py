@@ -39,6 +39,7 @@ from unittest.mock import patch
 import yaml
 
 import nornir_etcd
+from nornir_etcd.apply.data.private_content import PrivateContent, with_private_content
 from nornir_etcd.backups.archive import SourceFile, save_archive
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.cli import interrupt
@@ -386,7 +387,7 @@ class Harness:
     def advance_stamp(self):
         self.stamp += timedelta(seconds=1)
 
-    def save_backup(self, name, stopped=None, **agreement):
+    def save_backup(self, name, stopped=None, content=None, **fields):
         """Save a backup of a host's member in the workspace's store, and return its manifest."""
         self.advance_stamp()
         process = stopped or self.site.hosts[name].process
@@ -410,14 +411,15 @@ class Harness:
             quota=2**31,
             members=tuple(members),
             member_id=hexadecimal(process.data.node_id),
-            **agreement,
+            **fields,
         )
         self.site.backups[manifest.backup.id] = frozenset(process.data.writes)
         self.site.backup_flaws[manifest.backup.id] = process.data.flaw
         database = manifest.backup.id.encode().ljust(4096)
         database += sha256(database).digest()
         store = FolderStore(self.workspace / "backups")
-        return save_archive(store, manifest, [SourceFile(DATABASE, 0o600, len(database), [database])], ())
+        manifest, files = with_private_content(manifest, content or PrivateContent())
+        return save_archive(store, manifest, [SourceFile(DATABASE, 0o600, len(database), [database]), *files], ())
 
 
 _FAIL = object()

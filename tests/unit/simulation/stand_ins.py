@@ -25,9 +25,10 @@ from nornir.plugins.runners import ThreadedRunner
 
 from nornir_etcd.apply.actions import FIRST_PARTS, FUNCTIONS
 from nornir_etcd.apply.certificates import issue
-from nornir_etcd.apply.data import apiserver_keys, backup
+from nornir_etcd.apply.data import apiserver_keys, backup, host_files
 from nornir_etcd.apply.data.agreement import agreement_of
 from nornir_etcd.apply.data.last_backup import save_last_backup
+from nornir_etcd.apply.data.private_content import read_private_content
 from nornir_etcd.apply.deployment.await_member import container_log
 from nornir_etcd.apply.kubeadm_config import observe_kubeadm_config
 from nornir_etcd.apply.locks import etcd as etcd_lock
@@ -47,13 +48,16 @@ from nornir_etcd.model.backup_manifest import RestoreTestResult
 from nornir_etcd.model.exposure import Exposure
 from nornir_etcd.model.facts import Fact
 from nornir_etcd.model.history import HISTORY_FILE
+from nornir_etcd.model.paths import layout
 from nornir_etcd.model.rows import ScriptRows
+from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe import (
     apiserver,
     clients,
     cluster,
     compaction,
     containers,
+    credentials,
     disks,
     encryption,
     exposure,
@@ -73,6 +77,7 @@ from nornir_etcd.observe import (
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.prerequisites import HostPrerequisites, Program
+from nornir_etcd.plan.data.saved_cas import used_cas
 from nornir_etcd.plan.start.verdict import TrialResult
 from nornir_etcd.settings.addresses import image_tag
 from nornir_etcd.ssh import files, session
@@ -321,12 +326,14 @@ class StandIns:
             container_log: lambda task, **_: Result(task.host, result=[]),
             containers._check_registry: lambda *_, **__: True,
             containers.read_crash_log: lambda task, **_: self.site.hosts[task.host.name].exited.log,
+            credentials._borrow_certificate: lambda *_, **__: {},
             disks.check_v2store: lambda *_, **__: True,
             disks._read_database_bytes: lambda *_, **__: 300 * 2**20,
             disks._read_disk: lambda task, **_: self.site.disks([task.host.name])[task.host.name],
             disks.read_stored_version: self._stored_version,
             encryption.observe_encryption: lambda *_: None,
             exposure.observe_exposure: lambda *_, **__: Exposure((), is_complete=True),
+            host_files._read_host: self._read_private_files,
             leaving._answers: lambda member: not self.site.hosts[member.name].is_off,
             logs.observe_milestones: lambda *_: {},
             observe_kubeadm_config: lambda *_: NOT_SIMULATED,
@@ -384,7 +391,15 @@ class StandIns:
             raise StepFailed("the cluster has no quorum", host=job.task.host.name)
         name = job.task.host.name
         agreement = agreement_of(job.cluster, job.observation, name, self._digest(name), job.compared)
-        return self.harness.save_backup(name, **agreement._asdict()), []
+        content = read_private_content(job.task, job.cluster, job.hosts)
+        cas = used_cas(cluster_state(job.cluster, job.observation))
+        return self.harness.save_backup(name, content=content, cas=cas, **agreement._asdict()), []
+
+    def _read_private_files(self, host, _config, member):
+        self._require_host(host.name)
+        texts = self.site.observe([member]).hosts[host.name].texts
+        paths = host_files.expected_files(layout(member.settings), with_ca_keys=True)
+        return {path: (0o600, texts[path].encode()) for path in paths if path in texts}, []
 
     def _digest(self, name):
         self.harness.snapshots.append(name)
