@@ -47,6 +47,7 @@ backup. `backup prune` deletes them without saving one, and `backup prune --dry-
   failed since.
 - The last backup before a change of etcd's release stays for a week, and until a later backup has passed its test
   restore while all members ran one release.
+- If later backups [lack keys](../how-to/backup.md#backups-without-keys), the newest backup that has them stays.
 - A backup that is dated in the future stays, and counts for no rule.
 - If a new [lineage of backups](../how-to/backup.md#the-line-of-backups) has begun, each lineage is counted separately
   until you accept the new one.

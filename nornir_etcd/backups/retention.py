@@ -79,7 +79,9 @@ def prune_backups(store: Store, cluster: str, keep: RetentionPolicy, *, dry_run:
         results = {manifest.backup: read_test_restores(store, manifest.backup, names) for manifest in manifests}
         tainted = {manifest.backup for manifest in manifests if read_taint(store, manifest, names)}
         history = BackupHistory(manifests, read_start_records(store, cluster, names))
-        removed |= _surplus(history, results, tainted, keep, now)
+        with_archive = {backup for name, backup in files.items() if ".tar.zst" in name}
+        sound = {backup for backup, result in results.items() if backup in with_archive and not is_damaged(result)}
+        removed |= _surplus(history, results, tainted, sound, keep)
     # Manifests are removed first: a backup without a manifest is not listed, and the next run removes its other files.
     for name in sorted(files, key=lambda name: (not name.endswith(".json"), name)):
         if files[name] in removed:
@@ -92,10 +94,11 @@ def _surplus(
     history: BackupHistory,
     results: Mapping[Backup, RestoreTestResult | RestoreTestFailure | None],
     tainted: Collection[Backup],
+    sound: Collection[Backup],
     keep: RetentionPolicy,
-    now: datetime,
 ) -> set[Backup]:
-    """Return the backups to remove, given the results of their test restores, and those that are marked."""
+    """Return the backups to remove, given their test restores, the marked ones, and those without known damage."""
+    now = datetime.now(UTC)
     tested = {backup for backup, result in results.items() if isinstance(result, RestoreTestResult)}
     kept = {manifest.backup for manifest in history.evidence}
     expired: set[Backup] = set()
@@ -112,8 +115,7 @@ def _surplus(
             kept.update(lineage[-1:], [backup for backup in lineage if results[backup]][-1:])
     expired -= kept
     remaining = results.keys() - expired
-    sound = [[manifest for manifest in lineage if not is_damaged(results[manifest.backup])] for lineage in lineages]
-    return expired.difference(*(kept_for_keys(lineage, remaining) for lineage in sound))
+    return expired.difference(*(kept_for_keys(manifests, sound, remaining) for manifests in lineages))
 
 
 def expired_backups(

@@ -6,7 +6,8 @@ with their clients' CA as long as another backup has its key.
 
 import posixpath
 import re
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Sequence
+from functools import partial
 
 from nornir_etcd.model.backup_manifest import CONTROLLER, Backup, BackupManifest, Ca, File
 from nornir_etcd.pki.store_content import CA_CERTIFICATES, CA_KEYS, TRUST
@@ -67,21 +68,34 @@ def own_name(text: str) -> str:
     return match[0] if match else ""
 
 
-def kept_for_keys(manifests: Sequence[BackupManifest], remaining: Collection[Backup]) -> Iterator[Backup]:
-    """Yield the backups that have keys which the remaining ones may need.
+def kept_for_keys(
+    manifests: Sequence[BackupManifest], sound: Collection[Backup], remaining: Collection[Backup]
+) -> set[Backup]:
+    """Return the backups that have keys which the remaining ones may need.
 
-    These are the newest with the key of each CA that a remaining backup has used, the newest with the workspace's keys,
-    and the newest with the API servers' keys.
+    These are the newest with keys from each source: the workspace's CAs, the hosts' CAs, and the API servers. They also
+    include the newest with the key of each CA that the last backup names, or any that stays.
 
     Args:
-        manifests: the backups of one lineage that are not known to be damaged, oldest first.
+        manifests: the backups of one lineage, oldest first.
+        sound: the backups that are not known to be damaged.
         remaining: the backups that the other rules keep.
     """
-    used = {ca for manifest in manifests if manifest.backup in remaining for ca in manifest.cas}
-    holders = [[manifest for manifest in manifests if has_ca_key(manifest, ca)] for ca in used]
-    holders += [list(filter(has_keys, manifests)) for has_keys in (_has_controller_key, has_apiserver_keys)]
-    holders.append(list(filter(has_any_ca_key, manifests)))
-    yield from (holding[-1].backup for holding in holders if holding)
+
+    def newest(has_keys: Callable[[BackupManifest], bool]) -> list[BackupManifest]:
+        return [manifest for manifest in manifests if manifest.backup in sound and has_keys(manifest)][-1:]
+
+    kept = [*newest(_has_controller_key), *newest(has_any_ca_key), *newest(has_apiserver_keys)]
+    needing = [*kept, *newest(lambda manifest: bool(manifest.cas))]
+    needing += [manifest for manifest in manifests if manifest.backup in remaining]
+    missing = {ca for manifest in needing for ca in manifest.cas}
+    searched = set()
+    while missing:
+        searched.add(ca := missing.pop())
+        for holder in newest(partial(has_ca_key, ca=ca)):
+            kept.append(holder)
+            missing |= set(holder.cas) - searched
+    return {manifest.backup for manifest in kept}
 
 
 def _has_controller_key(manifest: BackupManifest) -> bool:

@@ -10,6 +10,7 @@ TYPED = {
     "backup.age": f"{ADVICE}::test_a_backup_that_is_due_is_made_by_the_command_that_is_named",
     "backup.proven": "lab/test_timers.py::test_a_damaged_backup_stays_critical_until_a_newer_one_passes",
     "backup.tainted": "unit/runbooks/test_different_data.py::test_the_warning_about_a_mark_ends_with_its_remedy",
+    "backup.keys": "unit/runbooks/test_keys_come_back.py::test_the_warning_about_the_keys_ends_with_its_remedy",
     "backup.line": "lab/test_backup_line.py::test_the_advice_brings_the_data_back_after_an_empty_backup",
     "ca.expiring": f"{FINDINGS}::test_a_ca_that_soon_expires",
     "ca.outdated": "lab/test_copies.py::test_a_copy_behind_a_rotation_changes_nothing_until_it_has_the_shared_cas",
@@ -115,7 +116,8 @@ BY_HAND = {
 
 IN_ONE_KIND = {
     **dict.fromkeys(
-        ("backup.age", "backup.proven", "backup.line", "backup.tainted"), "backups are taken through etcd's API"
+        ("backup.age", "backup.keys", "backup.proven", "backup.line", "backup.tainted"),
+        "backups are taken through etcd's API",
     ),
     **dict.fromkeys(("cluster.alarm", "member.db.fragmentation"), "test_maintain_offline.py has the other kinds"),
     **dict.fromkeys(

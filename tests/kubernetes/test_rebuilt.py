@@ -40,7 +40,7 @@ class Lost(NamedTuple):
     archive: Path
 
 
-def lose_and_rebuild(plane: Plane) -> Lost:
+def lose_and_rebuild(plane: Plane, *, then_bare: bool = False) -> Lost:
     """Back up a cluster with a token and an encrypted Secret. Then install its host again, and run `kubeadm init`."""
     lab = plane.lab
     folder = plane.workspace.directory
@@ -53,6 +53,8 @@ def lose_and_rebuild(plane: Plane) -> Lost:
     plane.kubectl("create secret generic db --from-literal password=first")
     token = eventually(lambda: plane.kubectl("get secret ci --output jsonpath={.data.token}"), "a token")
     plane.run("backup", "create")
+    if then_bare:
+        plane.run("backup", "create", "--set", "etcd_backup_content=database")
     lab.node(HOST).wipe()
     control_plane.build(lab, version=plane.release, size=1)
     return Lost(base64.b64decode(token).decode(), next((folder / "backups/etcd").glob("*.tar.zst*")))
@@ -101,6 +103,14 @@ def test_the_old_workspace_restores_tokens_and_secrets_and_kubeadm_keeps_them(pl
 
     control_plane.run_kubeadm(plane.lab.node(HOST), f"upgrade apply {plane.lab.kubernetes_version} --yes {IGNORED}")
     assert plane.flags(HOST, "kube-apiserver")["encryption-provider-config"] == f"{PKI}/encryption-config.yaml"
+    assert accepts(plane, lost.token)
+    assert password(plane) == b"first"
+
+
+def test_a_backup_of_the_database_alone_gets_the_keys_of_the_one_before(plane: Plane) -> None:
+    lost = lose_and_rebuild(plane, then_bare=True)
+    restored = plane.run(*RESTORE)
+    assert Mentions("lacks the API servers' keys, so those of backup") in restored.cluster["notes"]
     assert accepts(plane, lost.token)
     assert password(plane) == b"first"
 

@@ -7,8 +7,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from nornir_etcd.lab.clusters import build
 from nornir_etcd.lab.reset import wipe_hosts
+from nornir_etcd.model.backup_manifest import BackupManifest
 from tests.lab import leaks
+from tests.lab.adoption import adopt
 from tests.lab.in_place import adopted
 from tests.lab.membership import want
 from tests.lab.runs import actions, ask_safe_to_stop, succeed
@@ -124,6 +127,41 @@ def test_a_clone_of_an_adopted_cluster_borrows_a_certificate_that_is_only_for_cl
     succeed(clone, "backup", "create")
     assert not list(leaks.files_with(keys_on_hosts(fresh_lab), clone.directory))
     assert clone.run("certs", "renew", "--force").code == 3
+
+
+def test_the_ca_comes_back_although_a_clone_has_saved_the_last_backups(fresh_lab: Lab, tmp_path: Path) -> None:
+    keep = {f"etcd_backup_keep_{rule}": 0 for rule in ("hourly", "daily", "weekly")} | {"etcd_backup_keep_last": 1}
+    data = {"etcd_backup_store": str(tmp_path / "store"), **keep}
+    alice, clone = (workspace(fresh_lab, tmp_path / name, **data) for name in ("alice", "clone"))
+    alice.deploy()
+    ca = fresh_lab.run("node-1", f"cat {PKI}/etcd/ca.pem").stdout
+    assert Mentions("lacks the private key of the CA") in succeed(clone, "backup", "create").cluster["notes"]
+    assert clone.verify().findings("backup.keys", "warning")
+    for saving in (alice, clone, clone):
+        succeed(saving, "backup", "create")
+    assert len(list(tmp_path.glob("store/example/*.tar.zst"))) == 2
+    assert not clone.verify().findings("backup.keys", "warning")
+    wipe_hosts(fresh_lab)
+    succeed(clone, "restore", "--confirm", "example")
+    assert fresh_lab.run("node-1", f"cat {PKI}/etcd/ca.pem").stdout == ca
+
+
+def test_ca_keys_that_adopt_has_left_on_the_hosts_stay_out_of_backups(fresh_lab: Lab, tmp_path: Path) -> None:
+    build(fresh_lab, "kubeadm")
+    saved = {}
+    for name, options in (("declined", ["--no-ca-key"]), ("copied", [])):
+        (tmp_path / name).mkdir()
+        assert adopt(fresh_lab, tmp_path / name, *options).code == 0
+        clone = Workspace(fresh_lab, tmp_path / name / "etcd")
+        shutil.rmtree(clone.directory / "certs")
+        succeed(clone, "backup", "create")
+        assert not clone.verify().findings("backup.keys", "warning")
+        (path,) = clone.directory.glob("backups/etcd/*Z.json")
+        saved[name] = BackupManifest.from_bytes(path.read_bytes(), "")
+    assert set(saved["copied"].ca_keys) >= set(saved["copied"].cas) != set()
+    assert saved["declined"].ca_keys == ()
+    names = {name: {file.name for file in manifest.key_archive.files} for name, manifest in saved.items()}
+    assert names["declined"] == {name for name in names["copied"] if not name.endswith(("ca.key", "ca-key.pem"))}
 
 
 def test_a_copy_behind_a_rotation_changes_nothing_until_it_has_the_shared_cas(fresh_lab: Lab, tmp_path: Path) -> None:

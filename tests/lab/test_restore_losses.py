@@ -78,4 +78,8 @@ def test_a_copy_and_a_controller_without_the_key_get_the_data_and_a_new_ca(fresh
     lost = manifest.key_archive.model_copy(update={"recipients": (key_file(tmp_path / "lost"),)})
     path.write_bytes(manifest.model_copy(update={"key_archive": lost}).to_bytes())
     workspace.inventory(hosts=ONE_HOST)
-    assert Mentions("cannot be decrypted", "certs/backup.key") in assert_restored("example").cluster["notes"]
+    fresh_lab.wipe("node-1")
+    refused = workspace.run("restore", "--confirm", "example")
+    assert (refused.code, [refusal["code"] for refusal in refused.cluster["refused"]]) == (3, ["confirm.new_ca"])
+    assert Mentions("cannot be decrypted", "certs/backup.key", "--accept-new-ca") in refused.cluster["refusals"]
+    assert Mentions("CA has changed") in assert_restored("example", "--accept-new-ca").cluster["notes"]

@@ -10,7 +10,7 @@ from nornir_etcd.model.backup_manifest import NO_KEY, UNREAD_FILES, V2_KEYS, V2_
 from nornir_etcd.model.backup_order import MAX_CLOCK_SKEW, is_in_future
 from nornir_etcd.model.lineage import NewestBackups, break_remedy, break_text, current_data_of
 from nornir_etcd.plan.data.progress import interrupted_hosts
-from nornir_etcd.plan.data.saved_cas import used_cas
+from nornir_etcd.plan.data.saved_cas import cas_in_file, used_cas
 from nornir_etcd.plan.member_data import suspects
 from nornir_etcd.plan.members.absence import restore_remedy
 from nornir_etcd.report.figures import DAY, HOUR, duration, plural
@@ -157,7 +157,10 @@ def _expected_cas(check: Check) -> tuple[Ca, ...]:
     """Return the CAs whose keys a backup should have."""
     state = check.state
     is_expected = state.cluster.managed or _can_save_ca_key(check)
-    return used_cas(state) if is_expected and state.members[0].settings.etcd_backup_content == "all" else ()
+    if not is_expected or state.members[0].settings.etcd_backup_content != "all":
+        return ()
+    # Without SSH, only the controller's folder shows them. In an adopted cluster, it may also have others' CAs.
+    return used_cas(state) or (cas_in_file(state.cluster.ca or b"") if check.facts.authority else ())
 
 
 def _can_save_ca_key(check: Check) -> bool:

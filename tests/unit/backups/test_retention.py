@@ -3,14 +3,20 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta, timezone
+from pathlib import Path
 from random import Random
+from tempfile import TemporaryDirectory
+from unittest.mock import patch
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
-from nornir_etcd.backups.retention import RetentionPolicy, expired_backups
-from nornir_etcd.model.backup_manifest import Backup
+from nornir_etcd.backups.catalogue import list_complete_backups, read_sound_manifests
+from nornir_etcd.backups.folder import FolderStore
+from nornir_etcd.backups.retention import RetentionPolicy, expired_backups, prune_backups
+from nornir_etcd.model.backup_manifest import Backup, BackupManifest, Ca, File
+from tests.unit.backups.samples import manifest
 
 START = datetime(2026, 1, 5, tzinfo=UTC)  # a Monday
 NONE = RetentionPolicy(last=0, hourly=0, daily=0, weekly=0)
@@ -77,3 +83,36 @@ def test_the_order_and_the_time_zone_do_not_matter(found: list[Backup], keep: Re
     zone = timezone(timedelta(hours=5, minutes=30))
     elsewhere = [one._replace(time=one.time.astimezone(zone)) for one in reversed(found)]
     assert expired_backups(elsewhere, (), keep) == expired_backups(found, (), keep)
+
+
+def saved_by(copy: str, hour: int, cas: list[Ca]) -> BackupManifest:
+    """Return a backup of a cluster that has had these CAs. A stale copy of the workspace has only the first."""
+    held = {"owner": cas, "stale": cas[:1]}.get(copy, [])
+    files = tuple(File(name=f"controller/authorities/{ca.key_id}/ca-key.pem", size=1, sha256="") for ca in held)
+    archive = File(name=f"{manifest(hour).backup.id}.tar.zst", size=1, sha256="")
+    used = () if copy == "endpoints" else (cas[-1],)
+    return manifest(hour).model_copy(update={"cas": used, "ca_keys": tuple(held), "files": files, "archive": archive})
+
+
+@pytest.mark.costly
+@example(["rotate", "owner", "stale", "endpoints"], 1)
+@example(["rotate", "owner", "stale", "rotate", "clone"], 1)
+@given(st.lists(st.sampled_from(["owner", "clone", "stale", "endpoints", "rotate"]), max_size=12), st.integers(1, 3))
+def test_no_backup_outlasts_the_last_copy_of_its_key(events: list[str], last: int) -> None:
+    cas = [Ca(subject="first", key_id="0")]
+    ever_saved = set()
+    with TemporaryDirectory() as folder, patch("os.fsync"):
+        store = FolderStore(Path(folder))
+        for hour, event in enumerate(events):
+            if event == "rotate":
+                cas.append(Ca(subject="next", key_id=str(len(cas))))
+                continue
+            saved = saved_by(event, hour, cas)
+            store.put(saved.backup.archive(encrypted=False), b"x")
+            store.put(saved.backup.manifest, saved.to_bytes())
+            ever_saved.update(saved.ca_keys)
+            list(prune_backups(store, "east", NONE._replace(last=last)))
+            left = list(read_sound_manifests(store, list_complete_backups(store, "east")))
+            needed = {cas[-1], *(ca for backup in left for ca in backup.cas)}
+            assert needed & ever_saved <= {ca for backup in left for ca in backup.ca_keys}
+            assert len(left) <= 4 + len(cas)
