@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 
     from etcd3 import MultiEndpointEtcd3Client
 
+type Metadata = tuple[tuple[str, str], ...]
+
 MAX_LISTED_MEMBERS = 100
 """The longest member list that is accepted. Real clusters are far smaller, and a fake list would slow every loop."""
 # These numbers are from AlarmRequest.AlarmAction and AlarmType in etcd's api/etcdserverpb/rpc.proto.
@@ -30,9 +32,8 @@ ALL_KEYS = {"key": b"\0", "range_end": b"\0"}
 # These numbers are from DowngradeRequest.DowngradeAction in etcd's api/etcdserverpb/rpc.proto.
 _DOWNGRADE_ACTIONS = {"validate": 0, "enable": 1, "cancel": 2}
 
-# These messages are ErrGRPCAuthNotEnabled and ErrGRPCAuthFailed in etcd's api/v3rpc/rpctypes/error.go.
-_AUTH_IS_OFF = "etcdserver: authentication is not enabled"
-_LOGIN_FAILED = "etcdserver: authentication failed"
+_WITHOUT_USER = (("grpcgateway-accept", "*/*"),)
+"""The header with which etcd ignores the name in a client certificate (AuthInfoFromTLS in server/auth/store.go)."""
 ELECTION_PAUSE_SECONDS = 0.1
 """Seconds before a read is repeated after an election interrupted it. An election takes one to two seconds."""
 MIN_SNAPSHOT_BYTES_PER_SECOND = 50_000
@@ -194,8 +195,11 @@ def transfer_leadership(client: MultiEndpointEtcd3Client, *, to: int, timeout: f
 def auth_enabled(client: MultiEndpointEtcd3Client, *, timeout: float) -> bool:
     """Ask one member whether authentication by user and role is on. This needs a quorum.
 
-    It sends a login without a user. etcd always refuses this before it writes anything, and the error shows whether
-    authentication is on (Authenticate in server/etcdserver/v3_server.go and CheckPassword in server/auth/store.go).
+    It counts one key without being a user, which etcd refuses only if authentication is on. That refusal has the code
+    InvalidArgument, which alerts on failed requests ignore. etcd logs that it is "ignoring common name".
+
+    Do not try a login: if authentication is off, it ends with FailedPrecondition, which those alerts count. Do not send
+    an invalid token: before 3.4.28 and 3.5.10, etcd refuses it even if authentication is off.
 
     Do not use AuthStatus: 3.4 does not know it, and later releases write the request to the log of all members. A 3.4
     member in the same cluster then exits with "panic: not implemented", and again at every start, because the entry
@@ -209,13 +213,12 @@ def auth_enabled(client: MultiEndpointEtcd3Client, *, timeout: float) -> bool:
         EtcdError: a call failed; the subclass shows why.
     """
     try:
-        call_etcd(client, "Auth/Authenticate", timeout)
+        call_etcd(client, "KV/Range", timeout, metadata=_WITHOUT_USER, key=b"health", count_only=True)
     except EtcdRefused as error:
-        if is_refusal(error, _AUTH_IS_OFF):
-            return False
-        if _LOGIN_FAILED not in error.found:
+        if refusal_cause(error) != "no name":
             raise
-    return True
+        return True
+    return False
 
 
 def downgrade(
@@ -363,13 +366,16 @@ def _broken_snapshot_error(cause: EtcdError, remaining: int, limit: str) -> Etcd
     return type(cause)(subject, found=f"broke off {missing} ({cause.found})", remedy=cause.remedy)
 
 
-def call_etcd(client: MultiEndpointEtcd3Client, path: str, timeout: float, **fields: Any) -> Any:
+def call_etcd(
+    client: MultiEndpointEtcd3Client, path: str, timeout: float, *, metadata: Metadata | None = None, **fields: Any
+) -> Any:
     """Call one gRPC method of etcd. If the channel cannot connect, the call fails at once (no wait_for_ready).
 
     Args:
         client: the client of the connection plugin `etcd`.
         path: service and method, as in etcd's api/etcdserverpb/rpc.proto.
         timeout: the time limit in seconds.
+        metadata: headers of the request.
         fields: fields of the request.
 
     Returns:
@@ -381,12 +387,12 @@ def call_etcd(client: MultiEndpointEtcd3Client, path: str, timeout: float, **fie
     import grpc  # noqa: PLC0415 - 0.1 s of CPU, only needed to open a connection (see etcd_client/connection.py)
 
     try:
-        return start_call(client.channel.unary_unary, path, timeout, **fields)
+        return start_call(client.channel.unary_unary, path, timeout, metadata=metadata, **fields)
     except grpc.RpcError as error:
         raise explain_error(client, error, timeout) from error
 
 
-def start_call(kind: Any, path: str, timeout: float, **fields: Any) -> Any:
+def start_call(kind: Any, path: str, timeout: float, *, metadata: Metadata | None = None, **fields: Any) -> Any:
     """Start a gRPC call. `kind` is the channel's `unary_unary` or `unary_stream`.
 
     The classes of the request and the response are looked up by the method's name.
@@ -397,7 +403,7 @@ def start_call(kind: Any, path: str, timeout: float, **fields: Any) -> Any:
     method = kind(
         f"/etcdserverpb.{path}", request_serializer=request.SerializeToString, response_deserializer=response.FromString
     )
-    return method(request(**fields), timeout=timeout)
+    return method(request(**fields), timeout=timeout, metadata=metadata)
 
 
 def read_stream(stream: Any) -> Generator[Any]:

@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.etcd_client import rpc, watch
-from nornir_etcd.exceptions import EtcdTimeout
 from tests.contract.backups import TIMEOUT
 from tests.contract.clients import MIB, client_of, put
 from tests.contract.etcd_cluster import EtcdCluster
@@ -39,7 +38,7 @@ def sockets() -> set[str]:
     return {target for target in targets if target.startswith("socket:")}
 
 
-@pytest.mark.parametrize("ending", ["complete", "abandoned", "full sample", "deadline"])
+@pytest.mark.parametrize("ending", ["complete", "abandoned", "full sample", "time is over"])
 def test_the_connection_closes_after_a_stream(
     cluster: EtcdCluster, ending: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -54,8 +53,7 @@ def test_the_connection_closes_after_a_stream(
             monkeypatch.setattr(watch, "MAX_SAMPLED_BYTES", 1)
             watch.sample_writes(client, seconds=TIMEOUT)
         else:
-            with pytest.raises(EtcdTimeout):
-                watch.sample_writes(client, seconds=0.2)
+            assert watch.sample_writes(client, seconds=0.2) == []
     deadline = time.monotonic() + TIMEOUT
     while sockets() - before:
         assert time.monotonic() < deadline

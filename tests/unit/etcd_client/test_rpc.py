@@ -15,7 +15,7 @@ def client(answer: bytes) -> Any:
     """Return a client of a member that gives one answer: a fake, since no server of 3.6 or later is at hand."""
 
     def unary_unary(_path: str, *, response_deserializer: Any, **_: Any) -> Any:
-        return lambda _request, timeout: response_deserializer(answer) if timeout else None
+        return lambda _request, timeout, **_: response_deserializer(answer) if timeout else None
 
     return SimpleNamespace(channel=SimpleNamespace(unary_unary=unary_unary))
 
