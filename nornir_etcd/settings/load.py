@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from functools import cache
 from itertools import starmap
-from typing import Any, NamedTuple, get_args
+from typing import Any, NamedTuple, get_args, get_origin
 
 from pydantic import ValidationError
 
@@ -14,7 +14,7 @@ from nornir_etcd.settings import rules, values
 from nornir_etcd.settings.backups import S3
 from nornir_etcd.settings.defaults import Settings
 from nornir_etcd.settings.layers import DEFAULTS, HostVariables, Variables, intended_variable, nearest_hint
-from nornir_etcd.settings.problems import InvalidValue, VariableProblem, problem_lines, short_repr
+from nornir_etcd.settings.problems import InvalidValue, VariableProblem, problem_lines, short_repr, shown_value
 
 NAMES = tuple(Settings.model_fields)
 MEMBER_GROUP = "nornir_etcd_group"
@@ -57,6 +57,18 @@ class HostSettings(NamedTuple):
     sources: Mapping[str, str]
     problems: tuple[VariableProblem, ...]
     warnings: tuple[VariableProblem, ...]
+
+
+class _SettingVariables(Variables):
+    """Variables without the line breaks with which YAML ends a text in the style `>` or `|`. No setting has them."""
+
+    def _render_value(self, value: Any, depth: int) -> Any:
+        # A template's result may end with a line break too.
+        return _without_final_breaks(super()._render_value(_without_final_breaks(value), depth))
+
+
+def _without_final_breaks(value: Any) -> Any:
+    return value.rstrip("\n") if isinstance(value, str) else value
 
 
 def load_settings(
@@ -119,7 +131,7 @@ def _check_host(host: HostVariables, overrides: Mapping[str, str]) -> HostSettin
         for name, current_name in RENAMED_VARIABLES.items()
         if name in data
     ]
-    variables = Variables([*layers, *alias_layers, (DEFAULTS, ROLE_DEFAULTS)], facts)
+    variables = _SettingVariables([*layers, *alias_layers, (DEFAULTS, ROLE_DEFAULTS)], facts)
     resolved = variables.resolve(NAMES)
     settings, errors = _validate(resolved)
     faults = dict(variables.problems)
@@ -201,11 +213,14 @@ def _depends_on(invalid_names: AbstractSet[str], name: str, variables: Variables
 
 def _describe_value(name: str, value: object, variables: Variables) -> str:
     """Return a variable's value for a message, with the template or fallback that produced it."""
+    # In a list or a mapping, line breaks separate the items, and the error names the item that is wrong.
+    may_have_lines = get_origin(Settings.model_fields[name].annotation) in {tuple, dict}
+    shown = short_repr(value) if may_have_lines else shown_value(value)
     if variables.references.get(name):
-        return f"{short_repr(value)} from {short_repr(variables.raw(name))}"
+        return f"{shown} from {short_repr(variables.raw(name))}"
     if name == "etcd_address" and not variables.source(name):
-        return f"{short_repr(value)} (the host's hostname, else its name)"
-    return short_repr(value)
+        return f"{shown} (the host's hostname, else its name)"
+    return shown
 
 
 def _misspelling_problems(host: HostVariables, variables: Variables) -> Iterable[VariableProblem]:

@@ -56,6 +56,12 @@ def short_repr(value: object) -> str:
         return f"a value of type {type(value).__name__}"
 
 
+def shown_value(value: object) -> str:
+    """Return the `short_repr` of a value that must be one line. It names a line break, which is easy to overlook."""
+    has_line_break = isinstance(value, str) and re.search("[\r\n]", value)
+    return f"{short_repr(value)} with a line break" if has_line_break else short_repr(value)
+
+
 def shown_name(name: object) -> str:
     """Return the name of a host, variable or layer for a message."""
     plain = (

@@ -12,7 +12,7 @@ from functools import lru_cache
 from nornir_etcd.etcd import flag_values, versions
 from nornir_etcd.etcd.flags import BOOLEAN, MANAGED_FLAGS, REFUSED_FLAGS, TEXT, UNKNOWN, WHOLE_NUMBER, value_syntax
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.settings.problems import InvalidValue, short_repr
+from nornir_etcd.settings.problems import InvalidValue, shown_value
 from nornir_etcd.util import quantities
 from nornir_etcd.util.foreign_paths import LOCAL_FOLDER_REMEDY, is_remote
 from nornir_etcd.util.lists import split_items
@@ -221,7 +221,7 @@ def _validate_flag_name(value: object) -> str:
 def _validate_flag_value(flag: str, value: object) -> str:
     """Validate a flag's value of any YAML type, and return it as the string to pass to etcd."""
     syntax = value_syntax(flag)
-    error = InvalidValue(f"{syntax.expected} for {flag!r} (not {short_repr(value)})")
+    error = InvalidValue(f"{syntax.expected} for {flag!r} (not {shown_value(value)})")
     match value:
         case bool():
             text = str(value).lower()
@@ -247,7 +247,7 @@ def _validate_flag_value(flag: str, value: object) -> str:
         raise error
     if expected := flag_values.expected_if_invalid(flag, text):
         spelling = flag_values.duration_spelling(flag, text)
-        raise InvalidValue(f"{expected} for {flag!r} (not {short_repr(value)})", spelling and f"write {spelling}")
+        raise InvalidValue(f"{expected} for {flag!r} (not {shown_value(value)})", spelling and f"write {spelling}")
     return text
 
 
@@ -279,7 +279,7 @@ def validate_item(check: Callable[[object], str], item: object) -> str:
     try:
         return check(item)
     except InvalidValue as error:
-        raise InvalidValue(f"{error.expected} (not {short_repr(item)})", error.remedy) from None
+        raise InvalidValue(f"{error.expected} (not {shown_value(item)})", error.remedy) from None
 
 
 def parse_inline(value: object, expected: str) -> object:

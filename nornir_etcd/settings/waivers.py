@@ -6,7 +6,7 @@ from contextlib import suppress
 from datetime import date, datetime
 from typing import NamedTuple
 
-from nornir_etcd.settings.problems import InvalidValue, short_repr
+from nornir_etcd.settings.problems import InvalidValue, short_repr, shown_value
 from nornir_etcd.settings.values import list_items
 
 ALL_SUBJECTS = "*"
@@ -49,6 +49,8 @@ def _parse_waiver(item: object) -> WaiverRule:
     subject = _text_field(
         {"subject": ALL_SUBJECTS, **item}, "subject", "subject: a member's or the cluster's name, or '*'"
     )
+    if isinstance(prose := item.get("reason"), str):
+        item = {**item, "reason": re.sub(r"\s*\n\s*", " ", prose)}  # Reports show the reason on one line.
     reason = _text_field(item, "reason", "reason: why it is accepted")
     return WaiverRule(code, subject, reason, _parse_date(item.get("until")))
 
@@ -56,9 +58,11 @@ def _parse_waiver(item: object) -> WaiverRule:
 def _text_field(item: Mapping[object, object], key: str, expected: str) -> str:
     """Return a waiver's field, which must be one non-empty line of text."""
     text = item.get(key)
+    if isinstance(text, str):
+        text = text.rstrip("\n")  # The waivers may be one text of YAML, in which a field has the style `>` or `|`.
     if not isinstance(text, str) or not text.strip() or not text.isprintable() or len(text) > _MAX_TEXT_LENGTH:
         raise InvalidValue(
-            f"{expected} (not {short_repr(text) if key in item else f'none in {short_repr(dict(item))}'})"
+            f"{expected} (not {shown_value(text) if key in item else f'none in {short_repr(dict(item))}'})"
         )
     return text.strip()
 

@@ -192,9 +192,9 @@ def _parse_port(line: bytes, host: str) -> int:
 
 def _host_runtime(host: Host, default: str) -> Runtime:
     """Return the runtime that runs etcd on a host, from the host's variables. The host need not belong to a cluster."""
-    if DEPLOY_MODES.get(host.get("etcd_deploy_mode"), StaticPod).uses_host_binaries:
+    if DEPLOY_MODES.get(str(host.get("etcd_deploy_mode")).strip(), StaticPod).uses_host_binaries:
         return Systemd("etcd.service", runtime(default))
-    name = str(host.get("container_runtime", default))
+    name = str(host.get("container_runtime", default)).strip()
     return runtime(name if name in {"containerd", "docker"} else default)
 
 

@@ -376,7 +376,7 @@ BAD = [
     *(("etcd_snapshot_timeout", value) for value in (0, 86401)),
     *(
         ("etcd_version", value)
-        for value in ("", "3.5", "latest", "3.5.16 ", "3.5.16-", "3.5.16\n", 3.5, 35, "\u0663.5.1")
+        for value in ("", "3.5", "latest", "3.5.16 ", "3.5.16-", "3.5\n.16", 3.5, 35, "\u0663.5.1")
     ),
     *(("etcd_version", value) for value in ("2.3.8", "3.3.27", "3.8.0", "4.0.0", "3.5.99999999999", "3.5.16+x")),
     *(

@@ -65,7 +65,7 @@ def test_subject_and_day_may_be_left_out() -> None:
         ([GOOD | {"untill": "2027-01-01"}], Mentions("(not 'untill')")),
         ([{"code": "cert"}], Mentions("reason:", "none", "{'code': 'cert'}")),
         ([GOOD | {"reason": "  "}], Mentions("reason:", "' '")),
-        ([GOOD | {"reason": "two\nlines"}], Mentions("reason:", "(not")),
+        ([GOOD | {"subject": "two\nlines"}], Mentions("subject:", "line break")),
         ([{"reason": "x"}], Mentions("code:", "pattern")),
         ([GOOD | {"code": "a b"}], Mentions("(not 'a b')")),
         ([GOOD | {"code": 7}], Mentions("(not 7)")),
