@@ -32,7 +32,7 @@ from nornir_etcd.report.problems import (
     without_cluster_name,
     work_besides_problem,
 )
-from nornir_etcd.report.relevance import Relevance, members_matter, relevance, shows_only_refusal
+from nornir_etcd.report.relevance import Relevance, advice_lines, members_matter, relevance, shows_only_refusal
 from nornir_etcd.report.summary import exit_code, run_name, summary, wrong
 from nornir_etcd.report.task_output import plain_lines
 from nornir_etcd.report.undelete.attention import shows_members
@@ -128,7 +128,7 @@ def report_view(report: ReportData, *, verbose: bool = False) -> RenderableType:
 
 
 def _omitted_cluster_lines(report: ReportData, shown: Sequence[ClusterData]) -> Iterator[Text]:
-    """Yield summary lines for the clusters whose details are not shown: one line for each state, such as ok."""
+    """Yield summary lines for the clusters whose details are not shown: one for each state, and their advice."""
     names = {cluster.name for cluster in shown}
     omitted = worst_first(cluster for cluster in report.clusters if cluster.name not in names)
     for state, group in groupby(omitted, lambda cluster: headline(cluster)[0]):
@@ -139,6 +139,7 @@ def _omitted_cluster_lines(report: ReportData, shown: Sequence[ClusterData]) -> 
         yield Text.assemble(
             (figures.plural(len(alike), "cluster"), "bold"), " ", (state.upper(), STYLES[state]), str(text)
         )
+    yield from (Text(str(_escape_strings(line)), style="dim") for line in advice_lines(omitted))
 
 
 def _escape_strings(value: object, field: str = "") -> object:
@@ -188,7 +189,8 @@ def _cluster_view(report: ReportData, cluster: ClusterData, *, verbose: bool) ->
     if not is_diagnosis_run(report):
         blocks += _certificate_blocks(report, cluster, verbose=verbose)
     if not verbose:
-        blocks.append([_advice_line(problem) for problem in relevant.advice])
+        # Members with different releases may have the same advice.
+        blocks.append([Text(text, style="dim") for text in dict.fromkeys(map(_advice_line, relevant.advice))])
     heading = Text.assemble((cluster.name, "bold"), " ", (word.upper(), STYLES[word]), f": {line}")
     parts = [part for block in blocks if block for part in (*block, Text())]
     if is_diagnosis_run(report):
@@ -270,10 +272,10 @@ def _problem_block(problem: Problem, now: datetime, *, verbose: bool) -> list[Re
     return [text, *map(Indented, _problem_details(problem, now, verbose=verbose))]
 
 
-def _advice_line(problem: Problem) -> RenderableType:
-    """Return one dim line for a problem that needs no action, because it is only advice or is waived."""
+def _advice_line(problem: Problem) -> str:
+    """Return one line for a problem that needs no action, because it is only advice or is waived."""
     text = f"{problem.waiver.words}: {problem.text}" if problem.waiver else f"advice: {'; '.join(problem.remedies)}"
-    return Text(f"{text} ({problem.source})", style="dim")
+    return f"{text} ({problem.source})"
 
 
 def _problem_details(problem: Problem, now: datetime, *, verbose: bool) -> list[RenderableType]:

@@ -8,9 +8,8 @@ from collections.abc import Sequence
 from nornir_etcd.report.data.cluster import ClusterData, Outcome
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import StepStatus
-from nornir_etcd.report.figures import plural
 from nornir_etcd.report.problems import Problem, main_line, problems
-from nornir_etcd.report.relevance import relevance, shows_only_refusal
+from nornir_etcd.report.relevance import count_phrases, relevance, shows_only_refusal
 from nornir_etcd.report.summary import wrong
 
 
@@ -56,9 +55,5 @@ def secondary_by_cluster(report: ReportData, clusters: Sequence[ClusterData]) ->
 
 def secondary_label(secondary: Sequence[Problem]) -> str:
     """Return a phrase such as "1 other problem, 2 pieces of advice"."""
-    phrases = []
-    if urgent_count := sum(problem.counts for problem in secondary):
-        phrases.append(plural(urgent_count, "other problem"))
-    if advice_count := len(secondary) - urgent_count:
-        phrases.append(plural(advice_count, "piece of advice", "pieces of advice"))
-    return ", ".join(phrases)
+    urgent_count = sum(problem.counts for problem in secondary)
+    return ", ".join(count_phrases(urgent_count, len(secondary) - urgent_count))

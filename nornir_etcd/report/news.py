@@ -6,8 +6,9 @@ from collections.abc import Iterator
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.diff import FIGURE, differences, to_line
 from nornir_etcd.report.figures import moment
-from nornir_etcd.report.model import TASK, ClusterReport, Report, StepReport, StepStatus
+from nornir_etcd.report.model import TASK, ClusterReport, Report, Severity, StepReport, StepStatus
 from nornir_etcd.report.parts import RUNBOOK_FILE_CODE, TEST_RESTORE_STEP
+from nornir_etcd.report.relevance import HOLE_CODE, advice_lines
 from nornir_etcd.util.escape import escape_controls
 
 REPEATING_RUNBOOKS = ("nightly", "backup create")
@@ -20,6 +21,8 @@ def news(before: Report | None, after: Report) -> list[str]:
     Different measurements are not news. Neither is a saved backup, or a new leader or version that the run only
     observed. But each night in which `nightly` fails or skips its test restore is news, because work is missing again.
 
+    A security hole in a release is news once. Any other news also ends with the holes, and counts the other advice.
+
     Args:
         before: the report of the last run; None if there was none, so that every problem is new.
         after: the report of this run.
@@ -31,7 +34,19 @@ def news(before: Report | None, after: Report) -> list[str]:
         lines += [f"since {moment(before.started_at)}:", *(f"  {change}" for change in changes)]
     if repeated := _repeated_failures(before, after):
         lines += ["failed again:", *(f"  {line}" for line in repeated)]
-    return [after.headline, *lines] if lines else []
+    if not lines and _holes(after) <= _holes(before):
+        return []
+    return [after.headline, *lines, *(escape_controls(" ".join(line.split())) for line in advice_lines(after.clusters))]
+
+
+def _holes(report: Report | None) -> set[tuple[str, str]]:
+    """Return the clusters and releases with a security hole that is not waived."""
+    return {
+        (cluster.name, finding.evidence.get("found", ""))
+        for cluster in (report.clusters if report else ())
+        for finding in cluster.findings
+        if (finding.code, finding.severity) == (HOLE_CODE, Severity.ADVICE) and finding.counts
+    }
 
 
 def is_change(step: StepReport) -> bool:

@@ -222,11 +222,12 @@ def verdict(report: ReportData) -> tuple[str, str]:
         return word, f"{name}: {text}{suffix}"
     alike = [cluster for cluster, (_, state, _) in zip(report.clusters, headlines, strict=True) if state == word]
     unchanged = [name for name, state, _ in headlines if state != word]
-    suffix = f"; {_cluster_names(unchanged)} unchanged" if unchanged else ""
-    return word, f"{_cluster_names([cluster.name for cluster in alike])}: {_headline_without_problems(alike)}{suffix}"
+    suffix = f"; {cluster_names(unchanged)} unchanged" if unchanged else ""
+    return word, f"{cluster_names([cluster.name for cluster in alike])}: {_headline_without_problems(alike)}{suffix}"
 
 
-def _cluster_names(names: Sequence[str]) -> str:
+def cluster_names(names: Sequence[str]) -> str:
+    """Return the names of a few clusters, or the number of many."""
     return ", ".join(names) if len(names) <= MAX_CLUSTER_NAMES else plural(len(names), "cluster")
 
 

@@ -2,19 +2,25 @@
 
 Most commands end with all checks, but their reader has one question. After a refusal, it is why the run was refused,
 and the remedies of other problems would compete with the refusal's. Advice stays the same for months, so it is shown
-when the reader has asked for checks, and once when the cluster is created.
+when the reader has asked for checks, and once when the cluster is created. Otherwise it is counted. Advice about a
+security hole in the release is always shown.
 """
 
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.data.cluster import ClusterData, Outcome
+from nornir_etcd.report.data.finding import Severity
 from nornir_etcd.report.data.step import TEST_RESTORE_ACTION, StepStatus
 from nornir_etcd.report.figures import plural
-from nornir_etcd.report.problems import QUORUM_CODE, SPLIT_CODE, Problem, problems
+from nornir_etcd.report.problems import QUORUM_CODE, SPLIT_CODE, Problem, cluster_names, problems
 from nornir_etcd.report.summary import healthy, quotes_finding, unreached
 from nornir_etcd.unknown import NOT_ASKED
 
+HOLE_CODE = "version.floor"
+"""The code of the advice that a release has a known security hole, or no longer gets fixes."""
 _OUTAGES = ("member.unhealthy", "container.down", "peer.mesh", QUORUM_CODE)
 EXPLAINING_CODES = {
     "quorum.": _OUTAGES,
@@ -49,19 +55,51 @@ def relevance(cluster: ClusterData, runbook: str = "") -> Relevance:
     """Select the problems and the advice that belong to a run. `runbook` is the run's name, if it is known."""
     grouped = problems(cluster)
     urgent = [problem for problem in grouped if problem.counts]
+    advice = [problem for problem in grouped if not problem.counts and not problem.waiver]
+    holes = [problem for problem in advice if HOLE_CODE in problem.codes]
+    other_count = len(advice) - len(holes)
     if shows_only_refusal(cluster, runbook):
         shown = [problem for problem in urgent if _explains_refusal(problem, cluster)]
         # The summary line already says that the members are not deployed.
         count = sum(problem not in shown and not problem.is_absence for problem in urgent)
-        omitted = f"the checks found {plural(count, 'other problem')} (-v)" if count else ""
-        return Relevance(shown, [], omitted)
-    # Advice can wait until the problems are solved.
-    advice = [] if urgent or cluster.stopped else [problem for problem in grouped if not problem.waiver]
+        counts = " and ".join(count_phrases(count, other_count))
+        return Relevance(shown, holes, counts and f"the checks found {counts} (-v)")
+    # A warning may stay for months. Only a graver problem makes the other advice wait.
+    must_wait = cluster.stopped or any(problem.severity is not Severity.WARNING for problem in urgent)
+    counted = "".join(count_phrases(0, other_count))
     if cluster.outcome is Outcome.CHECKED or _is_first_deploy(cluster):
-        return Relevance(urgent, [*advice, *(problem for problem in grouped if problem.waiver)], "")
-    if not advice or not healthy(cluster):  # Before the first `deploy`, `verify` would not show it.
-        return Relevance(urgent, [], "")
-    return Relevance(urgent, [], f"{plural(len(advice), 'piece', 'pieces')} of advice: see `nornir-etcd verify`")
+        waived = [problem for problem in grouped if problem.waiver]
+        if must_wait:
+            return Relevance(urgent, [*holes, *waived], counted and f"{counted} (-v)")
+        return Relevance(urgent, [*advice, *waived], "")
+    if not counted or not healthy(cluster):  # Before the first `deploy`, `verify` would not show it.
+        return Relevance(urgent, holes, "")
+    return Relevance(urgent, holes, f"{counted} (-v)" if must_wait else f"{counted}: see `nornir-etcd verify`")
+
+
+def count_phrases(problem_count: int, advice_count: int) -> Iterator[str]:
+    """Yield phrases such as "1 other problem" and "2 pieces of advice", for the numbers that are not zero."""
+    if problem_count:
+        yield plural(problem_count, "other problem")
+    if advice_count:
+        yield plural(advice_count, "piece of advice", "pieces of advice")
+
+
+def advice_lines(clusters: Iterable[ClusterData]) -> list[str]:
+    """Return the advice for clusters that are shown without details: each security hole, and a count of the rest."""
+    holes = defaultdict[str, dict[str, None]](dict)
+    counts: dict[str, int] = {}
+    for cluster in clusters:
+        for problem in problems(cluster):
+            if problem.counts or problem.waiver:
+                continue
+            if HOLE_CODE in problem.codes:
+                holes[f"{'; '.join(problem.remedies)} ({problem.source})"][cluster.name] = None
+            else:
+                counts[cluster.name] = counts.get(cluster.name, 0) + 1
+    lines = [f"advice for {cluster_names(list(names))}: {text}" for text, names in holes.items()]
+    counted = count_phrases(0, sum(counts.values()))
+    return [*lines, *(f"{text} for {cluster_names(list(counts))}: see `nornir-etcd verify -v`" for text in counted)]
 
 
 def shows_only_refusal(cluster: ClusterData, runbook: str) -> bool:

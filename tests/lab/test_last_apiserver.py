@@ -98,7 +98,7 @@ def test_a_deploy_that_was_killed_after_a_join_still_updates_the_endpoints(fresh
     with Watched(workspace, "deploy") as killed:
         killed.step("step-finished", "promote-member", "node-3")
     assert [apiserver.restarts(fresh_lab, node) for node in nodes] == [0, 0]
-    verified = workspace.verify("--check", "cluster.unfinished")  # A warning of a slow disk would hide the advice.
+    verified = workspace.verify("--check", "cluster.unfinished")
     assert "`nornir-etcd members apply`" in verified.out
     fresh_lab.run("node-1", f"{ETCDCTL} del nornir-etcd/lock")  # as its lease would, after a minute
     run = workspace.deploy()

@@ -91,7 +91,7 @@ def lost_writes(lab: Lab, run: Run, since: float) -> list[str]:
 def test_an_api_server_with_one_member_ends_first_and_its_kubelet_never_waits(fresh_lab: Lab, tmp_path: Path) -> None:
     workspace = with_apiservers(fresh_lab, tmp_path)
     assert workspace.run("certs").code == 0  # for the new API servers
-    verified = workspace.verify("--check", "apiserver")  # a warning, such as of a slow disk, would hide the advice
+    verified = workspace.verify("--check", "apiserver")
     assert [finding["subject"] for finding in verified.findings("apiserver.endpoints", "advice")] == list(NODES)
     assert (
         verified.out.splitlines().count(Mentions("advice:", "API servers", "node-1, node-2, node-3", "own member")) == 1

@@ -73,8 +73,11 @@ def _check_security_fixes(check: Check, member: MemberState) -> Finding:
 def missing_fixes(version: versions.Version) -> Fault | None:
     """Return why a release is below the security floor, and to which one to upgrade; None if it is not."""
     if versions.is_end_of_life(version):
-        remedy = f"upgrade to {versions.oldest_advised_release()} or later, one minor version at a time"
-        return Fault(f"runs {version}: {version.major}.{version.minor} has ended and gets no fixes", remedy)
+        series = f"{version.major}.{version.minor}"
+        upgrade = f"upgrade to {versions.oldest_advised_release()} or later, one minor version at a time"
+        # For advice, reports show only the remedy, so the remedy has the reason.
+        remedy = f"{upgrade}: security holes in {series} are no longer closed"
+        return Fault(f"runs {version}: {series} has ended and gets no fixes", remedy)
     floor = versions.security_floor(version)
     if floor is None or version >= floor:
         return None

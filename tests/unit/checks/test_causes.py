@@ -59,7 +59,7 @@ def test_a_fault_is_one_problem_that_names_it(fault: Fault, number: int) -> None
     lines = screen.file.getvalue().splitlines()  # type: ignore[attr-defined]  # of a StringIO
     assert lines[0].startswith(f"example {problem.severity.value.upper()}: ")
     assert fault.of_cluster or f"master-{number}" in lines[0]
-    assert len(lines) <= 15
+    assert len(lines) <= 16
 
 
 @pytest.mark.costly
