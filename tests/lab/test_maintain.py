@@ -205,3 +205,20 @@ def test_leaders_of_clusters_on_the_same_hosts_are_spread(systemd_lab: Lab, tmp_
         members = [member for cluster in run.report["clusters"] for member in cluster["members"]]
         assert len({member["name"][-6:] for member in members if member["role"] == "leader"}) == 2
         assert workspace.run("move-leader").steps("make-leader") == []
+
+
+def test_the_folder_of_a_database_is_synced_after_its_defragmentation(fresh_lab: Lab, tmp_path: Path) -> None:
+    workspace = deployed(fresh_lab, tmp_path)
+    fragment(fresh_lab)
+    folder = "/var/lib/etcd/member/snap/"
+    recorder = f'#!/bin/sh\n[ "$1" != {folder} ] || stat -c %i {folder}db >>/root/synced\nexec /bin/sync "$@"\n'
+    try:
+        for node in NODES:
+            fresh_lab.node(node).write("/usr/local/bin/sync", recorder, 0o755)
+        assert actions(workspace.run("maintain")).count("defragment") == len(NODES)
+        for node in NODES:
+            synced = fresh_lab.run(node, "cat /root/synced").stdout
+            assert synced == fresh_lab.run(node, f"stat -c %i {folder}db").stdout, "the new file was in its place"
+    finally:
+        for node in NODES:
+            fresh_lab.run(node, "rm -f /usr/local/bin/sync /root/synced")

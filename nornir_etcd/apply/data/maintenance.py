@@ -1,5 +1,6 @@
 """Compacts, defragments, and disarms the NOSPACE alarm. Each task sends its request to the member on its host."""
 
+import posixpath
 import time
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager, nullcontext
@@ -16,7 +17,9 @@ from nornir_etcd.exceptions import EtcdError, EtcdTimeout, StepFailed
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.report.figures import duration, size
+from nornir_etcd.ssh.run import run_script
 from nornir_etcd.unknown import Unknown, read_or_unknown
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 POLL_SECONDS = 0.1
 """Pause between two reads that check whether a defragmented member answers again."""
@@ -62,7 +65,7 @@ def compact(task: Task, member: MemberState, revision: int) -> Result:
 
 
 def defragment(task: Task, member: MemberState, compacted: int, *, divert: bool) -> Result:
-    """Defragment a member, and wait until it has caught up. The result is a `DefragmentResult`.
+    """Defragment a member, wait until it has caught up, and make that durable. The result is a `DefragmentResult`.
 
     Args:
         task: the Nornir task.
@@ -93,12 +96,24 @@ def defragment(task: Task, member: MemberState, compacted: int, *, divert: bool)
             maintenance_rpc.defragment(client(), timeout=timeout)
             problem = poll_until_ok(try_read, settings.etcd_health_timeout, POLL_SECONDS)
             seconds = time.monotonic() - start
+        _persist_database(task, member)
         if problem:
             message = "the member does not answer after its defragmentation"
             remedy = "see its log; no other member was defragmented after it"
             raise StepFailed(message, host=member.name, found=problem, remedy=remedy)
         after = rpc.member_status(client(), timeout=request_timeout).db_size
     return Result(task.host, changed=True, result=DefragmentResult(member.name, seconds, before, after, not_diverted))
+
+
+def _persist_database(task: Task, member: MemberState) -> None:
+    """Write the folder of a member's database to the disk, so that a power cut cannot bring back the replaced file.
+
+    Before 3.5.37, 3.6.18 and 3.7.5, etcd renames the defragmented file without doing so (etcd#22998).
+    """
+    folder = posixpath.dirname(member.paths.database)
+    script = f"{load_scripts('ssh/rename.sh')}\n{shell_call('persist', f'{folder}/')}"
+    purpose = f"write {folder} to the disk after the defragmentation"
+    run_script(task.host, task.nornir.config, script, deadline=member.maintenance_seconds, purpose=purpose)
 
 
 def disarm_nospace(task: Task, member: Member, member_ids: Collection[int]) -> Result:
