@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
+from urllib.parse import urlsplit
 
 import yaml
 
@@ -27,7 +28,13 @@ class _Argument(NamedTuple):
 _SERVERS = _Argument(("apiServer",), "etcd-servers")
 _ENCRYPTION = _Argument(("apiServer",), "encryption-provider-config")
 _METRICS = _Argument(("etcd", "local"), FLAG)
-_EXTERNAL = ("etcd", "external", "endpoints")
+_EXTERNAL = ("etcd", "external")
+_ENDPOINTS = "endpoints"
+_HTTP_ENDPOINTS = "httpEndpoints"
+"""The URLs at which kubeadm's preflight asks an external etcd for its version. Each of them must answer.
+
+From 1.35 on, kubeadm fills in a copy of the endpoints, and stores it (SetDefaults_ExternalEtcd in v1beta4/defaults.go).
+"""
 
 
 def with_image_tag(text: str, image: str) -> str:
@@ -75,36 +82,62 @@ def etcd_servers(text: str) -> list[str]:
     Those in `apiServer.extraArgs` take precedence over those of an external etcd.
     """
     servers = [server for value in _argument_values(text, _SERVERS) for server in value.split(",") if server]
-    return servers or _external_servers(text)
+    return servers or _external_urls(text, _ENDPOINTS)
 
 
-def _external_servers(text: str) -> list[str]:
-    servers = _value_at(text, *_EXTERNAL)
-    return servers if isinstance(servers, list) and all(isinstance(server, str) for server in servers) else []
+def _external_urls(text: str, key: str) -> list[str]:
+    urls = _value_at(text, *_EXTERNAL, key)
+    return urls if isinstance(urls, list) and all(isinstance(url, str) for url in urls) else []
 
 
 def with_etcd_servers(text: str, servers: Sequence[str]) -> str:
     """Return the configuration with these endpoints for the API servers. Every other byte stays the same.
 
-    They go into `apiServer.extraArgs`, unless only `etcd.external.endpoints` has a list.
+    They go into `apiServer.extraArgs`, unless only `etcd.external.endpoints` has a list. The lists in `etcd.external`
+    that repeat them change too, because kubeadm refuses to run if one of them has a member that is gone.
 
     Raises:
         ValueError: an external etcd has no endpoints, or the YAML syntax cannot be edited; in one line.
     """
-    document = yaml_text.compose(text)
-    if sorted(etcd_servers(text)) == sorted(servers):
-        return text
-    if _argument_values(text, _SERVERS) or not yaml_text.mapping_entry(document, "etcd", "external"):
-        return _with_argument(text, _SERVERS, ",".join(servers))
-    entry = yaml_text.mapping_entry(document, *_EXTERNAL)
-    if entry is None or not isinstance(entry[1], yaml.SequenceNode) or not _external_servers(text):
+    is_external = yaml_text.mapping_entry(yaml_text.compose(text), *_EXTERNAL)
+    former = etcd_servers(text)
+    if _argument_values(text, _SERVERS) or not is_external:
+        text = text if sorted(former) == sorted(servers) else _with_argument(text, _SERVERS, ",".join(servers))
+    elif not former:
         raise ValueError(f"{KEY} has etcd.external without a list of endpoints")
+    if not former or set(_external_urls(text, _ENDPOINTS)) != set(former):
+        return text
+    text = _with_external_urls(text, _ENDPOINTS, servers)
+    if http_urls := _external_urls(text, _HTTP_ENDPOINTS):
+        return _with_external_urls(text, _HTTP_ENDPOINTS, _next_http_urls(http_urls, former, servers))
+    return text
+
+
+def _next_http_urls(http_urls: Sequence[str], former: Sequence[str], servers: Sequence[str]) -> Sequence[str]:
+    """Return `httpEndpoints` for new endpoints. A copy of the endpoints follows them, even if it is outdated.
+
+    A list of ports that only serve HTTP loses the hosts that have left. It gains none: their ports are not known.
+    """
+    if set(http_urls) & {*former, *servers}:
+        return servers
+    gone = {urlsplit(url).hostname for url in former} - {urlsplit(url).hostname for url in servers}
+    return [url for url in http_urls if urlsplit(url).hostname not in gone] or servers
+
+
+def _with_external_urls(text: str, key: str, urls: Sequence[str]) -> str:
+    """Return the configuration with other URLs in a list that `etcd.external` already has."""
+    if sorted(_external_urls(text, key)) == sorted(urls):
+        return text
+    document = yaml_text.compose(text)
+    entry = yaml_text.mapping_entry(document, *_EXTERNAL, key)
+    if entry is None or not isinstance(entry[1], yaml.SequenceNode):
+        raise ValueError(f"etcd.external.{key} in {KEY} is not as kubeadm writes it")
     node = entry[1]
     expected = yaml_text.untyped_content(document)
-    expected["etcd"]["external"]["endpoints"] = list(servers)
-    edits = [yaml_text.replace_value(text, item, url) for item, url in zip(node.value, servers, strict=False)]
-    edits += [yaml_text.remove_later_item(text, node, index) for index in range(len(servers), len(node.value))]
-    if added := servers[len(node.value) :]:
+    expected["etcd"]["external"][key] = list(urls)
+    edits = [yaml_text.replace_value(text, item, url) for item, url in zip(node.value, urls, strict=False)]
+    edits += [yaml_text.remove_later_item(text, node, index) for index in range(len(urls), len(node.value))]
+    if added := urls[len(node.value) :]:
         edits.append(yaml_text.append_items(text, node, added))
     return _apply_checked_edits(text, edits, expected)
 

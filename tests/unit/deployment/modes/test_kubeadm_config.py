@@ -165,3 +165,36 @@ def test_an_empty_annotation_of_a_manifest_gets_its_value() -> None:
     assert edited_manifest(text, flags={}, annotations={"a/b": "1e3"}, name="etcd") == text.replace(
         "a/b:", 'a/b: "1e3"'
     )
+
+
+A, B, C = (f"https://10.0.0.{number}:2379" for number in (1, 2, 3))
+HTTP_A, HTTP_B = (url.replace("2379", "2382") for url in (A, B))
+
+
+@pytest.mark.parametrize(
+    ("endpoints", "http", "expected"),
+    [
+        ([A, B], [A, B], [A, C]),
+        ([A, C], [A, B], [A, C]),
+        ([A, B], [HTTP_A, HTTP_B], [HTTP_A]),
+        ([A, B], [HTTP_B], [A, C]),
+        ([A, B], ["https://lb:2382"], ["https://lb:2382"]),
+    ],
+    ids=["a copy", "an outdated copy", "own ports", "only the port of a former member", "a load balancer"],
+)
+@pytest.mark.parametrize("has_flag", [False, True])
+def test_no_list_of_an_external_etcd_keeps_a_former_member(
+    endpoints: list[str], http: list[str], expected: list[str], *, has_flag: bool
+) -> None:
+    flags = {"apiServer": {"extraArgs": [{"name": "etcd-servers", "value": ",".join(endpoints)}]}} if has_flag else {}
+    text = yaml.safe_dump({"etcd": {"external": {"endpoints": endpoints, "httpEndpoints": http}}, **flags})
+    edited = with_etcd_servers(text, [A, C])
+    assert yaml.safe_load(edited)["etcd"]["external"] == {"endpoints": [A, C], "httpEndpoints": expected}
+    assert (etcd_servers(edited), with_etcd_servers(edited, [A, C])) == ([A, C], edited)
+
+
+def test_an_external_etcd_that_the_api_servers_do_not_use_is_left_alone() -> None:
+    external = {"endpoints": ["https://lb:2379"], "httpEndpoints": ["https://lb:2379"]}
+    flags = {"extraArgs": [{"name": "etcd-servers", "value": f"{A},{B}"}]}
+    edited = with_etcd_servers(yaml.safe_dump({"apiServer": flags, "etcd": {"external": external}}), [A, C])
+    assert yaml.safe_load(edited)["etcd"]["external"] == external
