@@ -16,6 +16,10 @@ if TYPE_CHECKING:
     from nornir_etcd.etcd.encryption_counts import EncryptionCount
 
 
+class NoConfigFile(Unknown):
+    """The reason for unknown keys if the host lacks the file that its API server is told to read."""
+
+
 class StoredValue(NamedTuple):
     """The etcd key of one Kubernetes object, and how its value is encrypted.
 

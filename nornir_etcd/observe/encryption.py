@@ -18,7 +18,7 @@ from nornir_etcd.etcd.urls import url_host
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.etcd_client.sample import read_encryption_header, sample_keys
 from nornir_etcd.model.apiserver import ApiServer
-from nornir_etcd.model.encryption import EncryptionState, ServerKeys, StoredValue, hosts_lacking_key
+from nornir_etcd.model.encryption import EncryptionState, NoConfigFile, ServerKeys, StoredValue, hosts_lacking_key
 from nornir_etcd.model.encryption_config import MAX_BYTES, EncryptionConfig, EncryptionKey, parse_config
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ApiServerState
@@ -33,6 +33,8 @@ from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 from nornir_etcd.util.threads import ThreadPool
 
+EXIT_NO_FILE = 66
+"""The exit status of encryption_config.sh if the file does not exist."""
 ASK_SECONDS = 3
 """Time limit for one request to an API server."""
 MAX_EXAMPLES = 10
@@ -86,7 +88,8 @@ def read_keys(nr: Nornir, state: ClusterState) -> tuple[ServerKeys, ...]:
         with add_timeout_remedy():
             done = run_script(task.host, task.nornir.config, script, deadline=timeout, purpose=purpose, check=False)
         if done.exit_status:
-            return server._replace(config=Unknown(last_lines(done.stderr) or f"exit status {done.exit_status}"))
+            reason = NoConfigFile if done.exit_status == EXIT_NO_FILE else Unknown
+            return server._replace(config=reason(last_lines(done.stderr) or f"exit status {done.exit_status}"))
         try:
             config, changed_at = parse_output(done.stdout)
         except ValueError as error:

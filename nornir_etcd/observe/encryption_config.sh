@@ -2,7 +2,8 @@
 # Prints an API server's EncryptionConfiguration without its keys, which stay on the host.
 : "${salt?}" "${path?}" "${limit?}"
 
-[ -f "$path" ] || { echo 'there is no such file' >&2; exit 1; }
+# A link may only lead to a file inside the API server's container, so its target is not certainly missing.
+[ -f "$path" ] || { echo 'there is no such file' >&2; [ -L "$path" ] && exit 1; exit 66; }
 [ "$(wc -c <"$path")" -le "$limit" ] || { echo "it has more than the limit of $((limit / 1024)) KiB" >&2; exit 1; }
 # The ctime also changes if an older file is moved here, or if a link is pointed to an older file.
 of_file=$(stat -L -c %Z -- "$path") || exit

@@ -9,6 +9,7 @@ import pytest
 from tests.faults.faults import wait_for
 from tests.lab import apiserver
 from tests.lab.workspace import Workspace
+from tests.mentions import Mentions
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -47,3 +48,18 @@ def test_a_replaced_key_is_a_warning_until_it_is_loaded(fresh_lab: Lab, tmp_path
     assert workspace.run("verify", "--check", "encryption").amiss == [("warning", "encryption.unloaded", "node-1")]
     start(fresh_lab, "node-1", FLAGS)
     assert workspace.verify("--check", "encryption").amiss == []
+
+
+def test_a_host_that_has_joined_without_the_file_is_told_where_to_get_it(fresh_lab: Lab, tmp_path: Path) -> None:
+    workspace = Workspace(fresh_lab, tmp_path)
+    workspace.inventory()
+    workspace.deployed()
+    config = CONFIG.replace("SECRET", "A" * 32)
+    fresh_lab.node("node-1").write(FILE, config, 0o600)
+    for name in RELOADS:
+        start(fresh_lab, name, FLAGS)
+    (finding,) = workspace.verify(code=1).findings("encryption.unreadable", "critical")
+    assert (finding["subject"], finding["message"]) == ("node-2", Mentions("cannot start", FILE))
+    assert finding["remedy"] == Mentions(f"copy {FILE} from node-1")
+    fresh_lab.node("node-2").write(FILE, config, 0o600)
+    workspace.verify()

@@ -8,7 +8,7 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import BOTH, HOST, Check, Checks, Finding, Findings, MemberState
 from nornir_etcd.etcd.encryption import IDENTITY, KMS
 from nornir_etcd.etcd.encryption_counts import SECRETS, EncryptionCount
-from nornir_etcd.model.encryption import EncryptionState, Mismatch, ServerKeys, StoredValue, mismatches
+from nornir_etcd.model.encryption import EncryptionState, Mismatch, NoConfigFile, ServerKeys, StoredValue, mismatches
 from nornir_etcd.model.encryption_config import key_label
 from nornir_etcd.plan.apiserver.reliance import apiserver_on
 from nornir_etcd.report.figures import plural
@@ -29,11 +29,9 @@ def _has_secrets(facts: ClusterFacts, _subject: str) -> bool:
     encryption = facts.encryption
     if encryption is None:
         return False
-    return (
-        any(server.path for server in encryption.servers)
-        if isinstance(encryption.sample, Unknown)
-        else bool(encryption.sample)
-    )
+    if isinstance(encryption.sample, Unknown):
+        return facts.has_selection or any(server.path for server in encryption.servers)
+    return bool(encryption.sample)
 
 
 def _has_counts(facts: ClusterFacts, _subject: str) -> bool:
@@ -61,14 +59,18 @@ def _check_unreadable(check: Check, member: MemberState) -> Findings:
     warning if it may still have the key in memory, and loses it at its next start.
 
     Cause: A key, or the provider `identity` for plain values, was removed or replaced before all values were written
-    again. Or the data was restored from a backup with other keys.
+    again. Or the data was restored from a backup with other keys. Or the host lacks the whole file, which
+    `kubeadm join` does not copy: its API server then does not start.
 
-    Remedy: Put the key back into the EncryptionConfiguration, after the first one, and restart the API server.
+    Remedy: Put the key back into the EncryptionConfiguration, after the first one, and restart the API server. Copy a
+    missing file from another host.
     """
     encryption = _encryption_state(check)
     server = next((server for server in encryption.servers if server.host == member.name), None)
     if server is None:
         return ()
+    if isinstance(server.config, NoConfigFile):
+        return _missing_file_finding(check, server)
     sample = [value for value in check.require(encryption.sample, "no values could be read") if server.serves(value)]
     lacking = [value for value in sample if server.lacks(value)]
     failing = [value for value in sample if server.answers.get(value.name) is False]
@@ -85,6 +87,19 @@ def _check_unreadable(check: Check, member: MemberState) -> Findings:
     remedy = "correct the file, or write each key on one line"
     check.require(server.config, f"the API server's keys in {server.path} could not be read", remedy)
     return check.ok(f"its API server lacks no key for a sample of {plural(len(sample), 'value')}")
+
+
+def _missing_file_finding(check: Check, server: ServerKeys) -> Finding:
+    """Return the finding for a host that lacks its API server's EncryptionConfiguration."""
+    sources = (other for other in _encryption_state(check).servers if not isinstance(other.config, Unknown))
+    remedy = f"put {server.path} back, with the keys of the stored values"
+    if source := next((other for other in sources if other.path), None):
+        remedy = f"copy {source.path} from {source.host} to {server.path} on {server.host}, with mode 0600"
+        if check.state.members[0].settings.etcd_preset == "kubeadm":
+            remedy += "; `kubeadm join` does not copy it"
+    if any(server.answers.values()):
+        return check.warning(f"its API server would not start again: {server.path} is missing", remedy)
+    return check.critical(f"its API server cannot start: {server.path} is missing", remedy)
 
 
 def _unreadable_finding(check: Check, server: ServerKeys, values: Sequence[StoredValue]) -> Finding:
@@ -104,7 +119,8 @@ def _unreadable_finding(check: Check, server: ServerKeys, values: Sequence[Store
 def _has_configuration(facts: ClusterFacts, name: str) -> bool:
     """Only in `verify` and `nightly`, if the EncryptionConfiguration of the host's API server was read."""
     servers = facts.encryption.servers if facts.encryption else ()
-    return any(server.host == name and server.path and not isinstance(server.config, Unknown) for server in servers)
+    configs = [server.config for server in servers if server.host == name and server.path]
+    return any(facts.has_selection or not isinstance(config, Unknown) for config in configs)
 
 
 @check.member("encryption.unloaded", HOST, "warning", only=_has_configuration, rule=RULE)
@@ -120,6 +136,7 @@ def _check_unloaded(check: Check, member: MemberState) -> Finding:
     restart the API servers, one at a time.
     """
     server = next(server for server in _encryption_state(check).servers if server.host == member.name)
+    check.require(server.config, f"{server.path} could not be read")
     if not server.is_outdated:
         return check.ok(f"no change of {server.path} waits for a restart of the API server")
     fault = f"{server.path} has changed since the API server started, and may no longer open the stored values"
@@ -142,6 +159,7 @@ def _check_keys(check: Check) -> Findings:
     servers = [server for server in _encryption_state(check).servers if not isinstance(server.config, Unknown)]
     key_mismatches = list(mismatches(servers))
     if not key_mismatches:
+        _require_all_servers(check, with_keys=True)
         is_compared = len(servers) > 1 and any(server.path for server in servers)
         hosts = ", ".join(server.host for server in servers)
         return check.ok(f"the API servers on {hosts} have the keys that the others write with") if is_compared else ()
@@ -177,6 +195,7 @@ def _check_backup(check: Check) -> Findings:
     as long as you keep the older backups.
     """
     servers = _encryption_state(check).servers
+    _require_all_servers(check, with_keys=True)
     if any(isinstance(apiserver_on(member), Unknown) for member in check.state.members):
         return ()  # The API server that could not be read may have the keys.
     values = [
@@ -214,6 +233,7 @@ def _check_plain(check: Check) -> Findings:
     if check.facts.has_selection:  # Otherwise, `encryption.unreadable` reports that.
         check.require(encryption.sample)
     if not plain:
+        _require_all_servers(check, with_keys=False)
         return check.ok(f"a sample of {plural(len(sample), 'Secret')} is encrypted") if sample else ()
     writing_keys = [server.keys(SECRETS)[:1] for server in encryption.servers if server.serves(plain[0])]
     if all(server.path for server in encryption.servers):
@@ -228,6 +248,16 @@ def _check_plain(check: Check) -> Findings:
 
 def _encryption_state(check: Check) -> EncryptionState:
     return check.facts.encryption or EncryptionState((), ())
+
+
+def _require_all_servers(check: Check, *, with_keys: bool) -> None:
+    """End a check that the user has named if an API server was not read. Otherwise, another check reports that."""
+    if not check.facts.has_selection:
+        return
+    for member in check.state.members:
+        check.require(apiserver_on(member))
+    for server in _encryption_state(check).servers if with_keys else ():
+        check.require(server.config, f"{server.path} on {server.host} could not be read")
 
 
 def _keys_text(values: Sequence[StoredValue]) -> str:

@@ -62,16 +62,29 @@ def _with_lasting_flag(
 ) -> Restoration:
     """Return the restoration with what keeps a new --encryption-provider-config when the manifests are written again.
 
-    kubeadm writes them from a ConfigMap, which the restore replaces too.
+    kubeadm writes them from a ConfigMap, which the restore replaces too. With the flag there, an API server that joins
+    does not start until its host has the file: `kubeadm join` only copies CAs and sa.key (certsToTransfer in
+    cmd/kubeadm/app/phases/copycerts/copycerts.go). Without it, that one would start, and fail to read the Secrets.
     """
     flagged = {host for host, added in restoration.key_additions.items() if added.sets_flag}
     flags = {own.new_config_path if host in flagged else own.server.encryption_config for host, own in files.items()}
     new_paths = {own.new_config_path for own in files.values()}
-    if state.members[0].settings.etcd_preset == "kubeadm" and len(flags) == 1 and flags == new_paths:
-        return restoration._replace(kubeadm_key_file=flags.pop())
+    is_kubeadms = state.members[0].settings.etcd_preset == "kubeadm"
+    if is_kubeadms and len(flags) == 1 and flags == new_paths:
+        path = flags.pop()
+        copy = f"before `kubeadm join --control-plane`, copy {path} from {min(files)} to the new host, with mode 0600"
+        warning = f"{copy}: kubeadm does not copy it, and the API server does not start without it"
+        return restoration._replace(kubeadm_key_file=path, key_warnings=(*restoration.key_warnings, warning))
+    paths = {files[host].new_config_path for host in flagged}
     where = "the tool that writes the API server's manifest"
-    paths = sorted({files[host].new_config_path for host in flagged} - saved.config_paths)
-    warnings = (f"before the next upgrade of Kubernetes, set --{CONFIG_FLAG} to {path} in {where}" for path in paths)
+    if is_kubeadms:
+        where = "the ConfigMap kubeadm-config, with a volume for that file"
+        if saved.config is not None:  # The restored ConfigMap has the flag of the backup's API servers, or none.
+            paths = flags - {""}
+    warnings = (
+        f"before the next upgrade of Kubernetes, set --{CONFIG_FLAG} to {path} in {where}"
+        for path in sorted(paths - saved.config_paths)
+    )
     return restoration._replace(key_warnings=(*restoration.key_warnings, *warnings))
 
 

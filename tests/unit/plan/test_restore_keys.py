@@ -18,6 +18,7 @@ from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.key_files import KeyFiles, SavedKeys, saved_keys
 from nornir_etcd.model.later_writes import REPLACED_SINCE
 from nornir_etcd.model.paths import layout
+from nornir_etcd.model.state import cluster_state
 from nornir_etcd.pki import keys
 from nornir_etcd.pki.token_keys import token_keys
 from nornir_etcd.plan.actions import Action
@@ -232,3 +233,26 @@ def test_the_controller_takes_the_ca_of_an_adopted_cluster_only_if_all_hosts_hav
     new.files["node3"] = kubeadms().files["node3"]
     assert hosts_with_other_ca(new.state(), old.store.known) == []
     assert hosts_with_other_ca(running().state, old.store.known) == []
+
+
+def restoring_kubeadms(files: KeyFiles, saved: SavedKeys) -> Restoration:
+    state = running().state
+    members = tuple(
+        replace(member, settings=member.settings.model_copy(update={"etcd_preset": "kubeadm"}))
+        for member in state.cluster.members
+    )
+    state = cluster_state(replace(state.cluster, members=members), state.observation)
+    return with_key_plan(REBUILT, state, [row()], saved, {HOST: files})
+
+
+def test_a_new_file_stays_with_kubeadm_upgrade_and_is_named_for_kubeadm_join() -> None:
+    restoration = restoring_kubeadms(host(), backup(config(key("old", OLD))))
+    assert restoration.kubeadm_key_file == NEW_CONFIG
+    assert restoration.key_warnings == (Mentions("kubeadm join", f"copy {NEW_CONFIG} from {HOST}"),)
+
+
+def test_a_flag_that_the_restored_configuration_of_kubeadm_lacks_is_named() -> None:
+    text = config(key("old", OLD))
+    assert restoring_kubeadms(host(text), backup(text)).key_warnings == ()
+    for saved in (backup(), backup(text, path=f"{PKI}/former.yaml")):
+        assert restoring_kubeadms(host(text), saved).key_warnings == (Mentions("upgrade", CONFIG, "kubeadm-config"),)
