@@ -1,7 +1,7 @@
 """Maps the etcd recommendations of the CIS Kubernetes Benchmark to the checks that cover them."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import NamedTuple
 
@@ -76,12 +76,12 @@ def tls_numbers(port: Port, *, is_plain: bool, is_auto: bool) -> list[str]:
     return [number for number, fails in ((encrypted, is_plain), (certified, True), (signed, is_auto)) if fails]
 
 
-def controls(numbers: Iterable[str], findings: Sequence[Finding], left_out: Collection[str]) -> list[ControlReport]:
-    """Return the result of each recommendation. `left_out` has the codes of the checks that need SSH, without it."""
-    return [_control(number, findings, left_out) for number in numbers]
+def controls(numbers: Iterable[str], findings: Sequence[Finding]) -> list[ControlReport]:
+    """Return the result of each recommendation."""
+    return [_control(number, findings) for number in numbers]
 
 
-def _control(number: str, findings: Sequence[Finding], left_out: Collection[str]) -> ControlReport:
+def _control(number: str, findings: Sequence[Finding]) -> ControlReport:
     subject, codes = RECOMMENDATIONS[number]
     row = partial(ControlReport, number=number, subject=subject, codes=list(codes))
     covering = [finding for finding in findings if finding.code in codes]
@@ -92,8 +92,6 @@ def _control(number: str, findings: Sequence[Finding], left_out: Collection[str]
         return row(result="fail", detail=_detail(counting))
     if unknown:
         return row(result="unknown", detail=_detail(unknown))
-    if set(codes) & set(left_out):
-        return row(result="unknown", detail="it needs SSH")
     if failed:
         reasons = dict.fromkeys(finding.waiver.words for finding in failed if finding.waiver)
         return row(result="waived", detail="; ".join([_detail(failed), *reasons]))

@@ -15,7 +15,7 @@ from nornir_etcd.checks.members import consensus
 from nornir_etcd.checks.onset import with_onset, with_runs_before
 from nornir_etcd.checks.restarting import with_restarts
 from nornir_etcd.checks.security import without_security
-from nornir_etcd.checks.unchecked import unchecked_findings
+from nornir_etcd.checks.unchecked import left_out_findings, unchecked_findings
 from nornir_etcd.checks.unfinished import with_unfinished
 from nornir_etcd.engine.absence import read_absence
 from nornir_etcd.engine.backup_ages import backup_lines, backup_report, start_reading_backups
@@ -94,7 +94,7 @@ def check_and_report(command: Command, progress: ClusterProgress) -> Generator[S
         mesh=mesh(cluster, observation) if cluster.declared else [],
         setbacks=list(progress.incidents),
         confirmations=_confirmations(progress) if is_only_planned else [],
-        controls=cis.controls(situation.run.selection.controls, selected, situation.run.selection.left_out),
+        controls=cis.controls(situation.run.selection.controls, selected),
     )
     report = report.model_copy(update={"renewal_due_at": _renewal_due_at(report, situation, now)})
     report = with_harm(report, progress.harm)
@@ -189,8 +189,9 @@ def _selected_findings(
         splits = consensus.clusters(situation.evidence)
         findings = [*findings, *(finding for finding in splits if finding.severity is Severity.CRITICAL)]
     findings = [finding for finding in findings if selection.selects(finding.code)]
+    kinds = (*KINDS, *plugins.check.kinds)
     if any(finding.severity in RANKS for finding in findings):
-        findings = with_causes(findings, situation.evidence, (*KINDS, *plugins.check.kinds), shipped_checks)
+        findings = with_causes(findings, situation.evidence, kinds, shipped_checks)
     findings = with_quorum_advice(findings, situation.state)
     if situation.backups is not None:
         findings = backups.with_restore_advice(findings, situation.evidence)
@@ -200,6 +201,7 @@ def _selected_findings(
         with_restarts(findings, replace(situation.evidence, running=running)), situation.evidence
     )
     expired = (finding for finding in waivers.expired_waivers(cluster, now.date()) if selection.selects(finding.code))
+    left_out = left_out_findings(findings, kinds, selection, situation.evidence)
     findings = [*waivers.waive(findings, cluster, now.date()), *expired]
     # A finding that was not selected is still shown if it is the cause of another finding.
     explained_by = [finding.cause for finding in findings if finding.cause and not finding.waiver]
@@ -212,11 +214,12 @@ def _selected_findings(
         from nornir_etcd.engine.instructions import findings_with_instructions  # noqa: PLC0415 - see above
 
         findings = findings_with_instructions(findings, situation)
-    return [
+    findings = [
         with_onset(finding, situation.state)
         for finding in findings
         if selection.selects(finding.code) or (finding.code, finding.subject) in causes
     ]
+    return [*findings, *waivers.waive(left_out, cluster, now.date())]
 
 
 def _notes(command: Command, progress: ClusterProgress) -> Iterator[str]:
@@ -226,7 +229,7 @@ def _notes(command: Command, progress: ClusterProgress) -> Iterator[str]:
     version = situation.cluster.members[0].settings.etcd_version if situation.desired.names_version else None
     in_inventory = situation.nr.inventory.hosts[situation.cluster.members[0].name].get("etcd_version")
     # Without etcd_version in the inventory, a cluster that another tool built keeps the release that it runs.
-    differs = in_inventory != version if in_inventory else situation.cluster.managed
+    differs = str(in_inventory).strip() != version if in_inventory else situation.cluster.managed
     if version and differs and set(running_releases(situation.state).values()) == {parse_version(version)}:
         yield f"set etcd_version to {version} in the inventory as well: all commands use it"
     if (unmoved := situation.desired.find(UnmovedHosts)) and not situation.cluster.is_retiring:
@@ -243,7 +246,8 @@ def _notes(command: Command, progress: ClusterProgress) -> Iterator[str]:
     if command.describes_backups and (backup := backup_report(situation.backups)):
         yield from backup_lines(backup, datetime.now(tz=UTC))
     yield from connection_notes(situation.observation)
-    if command.checks and (skipped_codes := run.selection.left_out):
+    has_findings_instead = run.selection.check and situation.cluster.declared  # See `left_out_findings`.
+    if command.checks and not has_findings_instead and (skipped_codes := run.selection.left_out):
         yield f"not checked without access to the hosts ({argument('ssh', '=False')}): {', '.join(skipped_codes)}"
 
 

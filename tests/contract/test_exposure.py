@@ -97,7 +97,11 @@ def test_a_trusted_ca_requires_certificates_by_itself(tmp_path: Path, release: s
         files = cluster.client_files
         nr = nornir_for([node.address], cacert=cluster.ca.path, cert=files.cert, key=files.key)
         findings = verify(nr, ssh=False, check="cis.2", overrides=PATIENT).findings
-    assert [(finding.code, finding.severity) for finding in findings] == [("tls.open.client", Severity.OK)]
+    assert [(finding.code, finding.severity) for finding in findings] == [
+        ("tls.open.client", Severity.OK),
+        ("tls.open.peer", Severity.UNKNOWN),
+        ("ca.shared", Severity.UNKNOWN),
+    ]
 
 
 @pytest.mark.parametrize("release", RELEASES)

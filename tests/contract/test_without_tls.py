@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.contract
 
 OPEN = ["tls.open.client", "tls.open.peer"]
-SUBJECTS = ("tls", "cert", "ca", "cluster", "member.unhealthy", "member.missing", "member.client_urls", "member.probes")
+SUBJECTS = ("tls", "cert", "cluster", "member.unhealthy", "member.missing", "member.client_urls", "member.probes")
 
 
 @pytest.fixture(scope="module")
@@ -50,7 +50,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdCluster]:
 
 def problems(nr: Nornir, **overrides: str) -> dict[str, Finding]:
     """Return the findings about access that are not ok and follow from no other, by code."""
-    report = verify(nr, ssh=False, check=SUBJECTS, skip=("cluster.size", "ca.expiring"), overrides=PATIENT | overrides)
+    report = verify(nr, ssh=False, check=SUBJECTS, skip="cluster.size", overrides=PATIENT | overrides)
     findings = report.clusters[0].findings
     return {finding.code: finding for finding in findings if finding.severity is not Severity.OK and not finding.cause}
 
