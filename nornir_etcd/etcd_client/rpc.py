@@ -213,7 +213,7 @@ def auth_enabled(client: MultiEndpointEtcd3Client, *, timeout: float) -> bool:
         EtcdError: a call failed; the subclass shows why.
     """
     try:
-        call_etcd(client, "KV/Range", timeout, metadata=_WITHOUT_USER, key=b"health", count_only=True)
+        call_etcd(client, "KV/Range", timeout, _WITHOUT_USER, key=b"health", count_only=True)
     except EtcdRefused as error:
         if refusal_cause(error) != "no name":
             raise
@@ -367,7 +367,7 @@ def _broken_snapshot_error(cause: EtcdError, remaining: int, limit: str) -> Etcd
 
 
 def call_etcd(
-    client: MultiEndpointEtcd3Client, path: str, timeout: float, *, metadata: Metadata | None = None, **fields: Any
+    client: MultiEndpointEtcd3Client, path: str, timeout: float, metadata: Metadata | None = None, /, **fields: Any
 ) -> Any:
     """Call one gRPC method of etcd. If the channel cannot connect, the call fails at once (no wait_for_ready).
 
@@ -387,12 +387,12 @@ def call_etcd(
     import grpc  # noqa: PLC0415 - 0.1 s of CPU, only needed to open a connection (see etcd_client/connection.py)
 
     try:
-        return start_call(client.channel.unary_unary, path, timeout, metadata=metadata, **fields)
+        return start_call(client.channel.unary_unary, path, timeout, metadata, **fields)
     except grpc.RpcError as error:
         raise explain_error(client, error, timeout) from error
 
 
-def start_call(kind: Any, path: str, timeout: float, *, metadata: Metadata | None = None, **fields: Any) -> Any:
+def start_call(kind: Any, path: str, timeout: float, metadata: Metadata | None = None, /, **fields: Any) -> Any:
     """Start a gRPC call. `kind` is the channel's `unary_unary` or `unary_stream`.
 
     The classes of the request and the response are looked up by the method's name.
