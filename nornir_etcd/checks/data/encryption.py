@@ -44,7 +44,13 @@ def last_encryption_counts(newest: "Maybe[NewestBackups] | None") -> tuple[Encry
     return (newest.proof.encryption or ()) if newest and not isinstance(newest, Unknown) and newest.proof else ()
 
 
-@check.member("encryption.unreadable", BOTH, "critical", only=_has_secrets, rule=RULE)
+def _may_lack_keys(facts: ClusterFacts, name: str) -> bool:
+    """Only in `verify` and `nightly`, if the cluster has Secrets of an API server on its hosts, or one lacks a file."""
+    servers = facts.encryption.servers if facts.encryption else ()
+    return _has_secrets(facts, name) or any(isinstance(server.config, NoConfigFile) for server in servers)
+
+
+@check.member("encryption.unreadable", BOTH, "critical", only=_may_lack_keys, rule=RULE)
 def _check_unreadable(check: Check, member: MemberState) -> Findings:
     """Does the API server on the host have the keys for the stored values?
 

@@ -104,12 +104,13 @@ def test_an_unfinished_rotation_of_the_ca_is_shown_by_every_command() -> None:
     ("report", "expected"),
     [
         (altered(samples.deep_verify(), "verify", findings=[ADVICE]), [ADVICE]),
-        (altered(samples.deep_verify(), "verify", findings=[ADVICE, EXPIRY]), [EXPIRY]),
+        (altered(samples.deep_verify(), "verify", findings=[ADVICE, EXPIRY]), [ADVICE, EXPIRY]),
+        (altered(samples.deep_verify(), "verify", findings=[ADVICE, OUTAGE]), [OUTAGE]),
         (altered(samples.second_deploy(), "deploy", findings=[ADVICE]), []),
         (pages.refused_for_an_outage(), [OUTAGE]),
         (altered(pages.refused_for_an_outage(), "nightly"), [OUTAGE, EXPIRY]),
     ],
-    ids=["verify", "verify with a problem", "second deploy", "refusal", "refused night"],
+    ids=["verify", "verify with a warning", "verify with an outage", "second deploy", "refusal", "refused night"],
 )
 def test_terminal_cell_and_page_show_the_same_remedies(
     report: Report, expected: list[object], capsys: pytest.CaptureFixture[str]
