@@ -25,9 +25,6 @@ etcd:
     #   registry_project: ""
     registry: registry.ikubeops.local
     registry_project: ikubeops
-    # etcd trusts only its own CA, which ca.pem signs. Without this line it trusts ca.pem, and so every kubelet.
-    # An existing cluster keeps its CA until you run `nornir-etcd certs rotate-ca`.
-    etcd_ca: intermediate
 
     # Some other variables, with their defaults. Values can refer to other variables.
     # The manual lists all of them, in docs/reference/settings.md.

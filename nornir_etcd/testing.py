@@ -89,9 +89,7 @@ def etcd_cluster(
     from nornir_etcd.lab.reset import wipe_hosts
 
     workspace = tmp_path / "workspace"
-    write_inventory(
-        wipe_hosts(etcd_lab), workspace, groups={"etcd": {"data": {"etcd_ca": "intermediate"} | etcd_settings}}
-    )
+    write_inventory(wipe_hosts(etcd_lab), workspace, groups={"etcd": {"data": etcd_settings}})
     _link_users_files(_users_workspace(pytestconfig), workspace)
     nr = load_workspace(workspace)
     try:

@@ -51,7 +51,7 @@ Row = tuple[str, int | None, str, str]
 
 
 def _certificates() -> list[Row]:
-    apiserver = "Client certificate for an API server on the host. With `etcd_ca: intermediate`, every host has one."
+    apiserver = "Client certificate for an API server on the host. If etcd has an intermediate CA, every host has one."
     unless_used = "by you; with `intermediate` and no API server, when the host is cleared"
     return [
         (POD.etcd, paths.DIRECTORY_MODE, "etcd's certificate files. Its container sees no others.", CLEARED),

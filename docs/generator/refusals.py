@@ -163,7 +163,7 @@ CODES: Final = {
         "certificate.due": "Certificates must be renewed before the upgrade.",
         "certificate.expired": "A peer certificate has expired, so a stopped member could not connect again.",
         "rotation.foreign": "The CA of another tool's cluster is not rotated.",
-        "rotation.shared_ca": "The CA is also that of Kubernetes. Set `etcd_ca: intermediate`.",
+        "rotation.shared_ca": "`etcd_ca: cluster` asks for the CA of Kubernetes, which is never replaced.",
         "rotation.drift": "A manifest differs from the inventory. Run `deploy` first.",
     },
     "Releases and upgrades": {

@@ -131,7 +131,7 @@ def up(  # noqa: PLR0913, PLR0917 - one parameter for each option
         for suite, reason in debian.ready_build().missing.items():
             typer.echo(f"lab {name}: it lacks the etcd of Debian's {suite}: {reason}")
     if inventory is not None:
-        write_inventory(lab, inventory, groups={"etcd": {"data": {"etcd_ca": "intermediate"}}})  # as `init` does
+        write_inventory(lab, inventory)
     _show_lab(lab)
     if cluster_kind:
         _build_cluster(lab, tool, version)

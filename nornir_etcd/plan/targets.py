@@ -49,7 +49,7 @@ def _aims(step: Step, member: Member, desired: DesiredState) -> list[str]:
     elif action is Action.ISSUE_APISERVER:
         aims += [f"{settings.etcd_cert_days} days", settings.etcd_key_type]
     elif action in {Action.MAKE_CA, Action.MAKE_ETCD_CA, Action.ADD_CA}:
-        aims += [settings.etcd_ca, f"{settings.etcd_ca_days} days", settings.etcd_key_type]
+        aims += [settings.etcd_ca or "", f"{settings.etcd_ca_days} days", settings.etcd_key_type]
     elif action is Action.CLEAR_MEMBER and desired.get(Removal, default=Removal()).purge:
         aims.append("its data is deleted")
     elif action is Action.REPLACE_DATA and (source := desired.find(Restoration)):

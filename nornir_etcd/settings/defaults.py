@@ -168,11 +168,11 @@ class Settings(BaseModel):
     etcd_extra_args: Annotated[dict[str, str], BeforeValidator(values.extra_flags)] = {}
     """More flags for etcd, without their leading dashes, such as `{max-txn-ops: 256}`. Flags that the template sets
     itself are refused."""
-    etcd_ca: Literal["cluster", "intermediate", "dedicated"] = "cluster"
-    """Which CA etcd trusts. `intermediate`, which `init` sets: a CA for etcd alone, signed by the cluster's `ca.pem`,
-    or self-signed if that may not sign a CA. `dedicated`: a self-signed CA for etcd alone. `cluster`: `ca.pem`, as with
-    the Ansible role, so that a kubelet's certificate can read all data. An existing cluster keeps its CA until you run
-    `certs rotate-ca`."""
+    etcd_ca: Literal["cluster", "intermediate", "dedicated"] | None = None
+    """Which CA etcd trusts. `intermediate`: a CA for etcd alone, signed by the cluster's `ca.pem`, or self-signed if
+    that may not sign a CA. `dedicated`: a self-signed CA for etcd alone. `cluster`: `ca.pem`, as with the Ansible role,
+    so that a kubelet's certificate can read all data. Unset means `intermediate`, unless etcd already has a self-signed
+    CA of its own. An existing cluster keeps its CA until you run `certs rotate-ca`."""
     etcd_extra_sans: Annotated[tuple[str, ...], BeforeValidator(addresses.subject_alternative_names)] = ()
     """More IP addresses and DNS names for the member's certificate, such as those of a load balancer."""
     etcd_key_type: Literal["ecdsa-p256", "rsa-2048", "rsa-3072", "rsa-4096"] = "ecdsa-p256"

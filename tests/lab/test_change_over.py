@@ -28,7 +28,7 @@ PAGE = Path(__file__).parents[2] / "docs" / "how-to" / "from-the-role.md"
 @pytest.fixture
 def workspace(fresh_lab: Lab, tmp_path: Path) -> Workspace:
     made = Workspace(fresh_lab, tmp_path)
-    made.inventory(data={"etcd_ca": "intermediate", "etcd_waivers": [SHARED_CA]})  # as in a workspace of `init`
+    made.inventory(data={"etcd_ca": None, "etcd_waivers": [SHARED_CA]})  # as in a workspace of `init`
     build(fresh_lab, "role", directory=tmp_path / "certs/example")
     return made
 

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.lab
 
-SETTINGS = ONE_LEADER | WAIVED | {"etcd_timeout": 10, "etcd_host_timeout": 120, "etcd_ca": "intermediate"}
+SETTINGS = ONE_LEADER | WAIVED | {"etcd_timeout": 10, "etcd_host_timeout": 120, "etcd_ca": None}
 """The CA is that of a new workspace. In `make test`, the unit tests keep both cores busy meanwhile."""
 NAME = "etcd.example.com"
 SERVED_NAMES = "openssl s_client -connect 127.0.0.1:2379 </dev/null | openssl x509 -noout -ext subjectAltName"

@@ -31,7 +31,7 @@ from tests.unit.program import run as run_program
 
 pytestmark = pytest.mark.lab
 
-SETTINGS = ONE_LEADER | WAIVED | {"etcd_ca": "intermediate"}
+SETTINGS = ONE_LEADER | WAIVED | {"etcd_ca": None}
 RESTART = ("--set", "etcd_snapshot_count=20000")
 OTHER_COUNT = {"etcd_snapshot_count": "20000"}
 TURN = "        member.apply(move_leader)\n        member.apply(replace_manifest)\n"

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.lab
 
-OWN = {"etcd_ca": "intermediate", "etcd_timeout": 10}
+OWN = {"etcd_ca": None, "etcd_timeout": 10}
 FOR_APISERVER = {"certfile": f"{PKI}/apiserver-etcd-client.pem", "keyfile": f"{PKI}/apiserver-etcd-client-key.pem"}
 ONE_HOST = {"node-2": None, "node-3": None}
 
@@ -94,10 +94,10 @@ def test_the_remedy_for_a_shared_ca_works_and_locks_no_client_out(fresh_lab: Lab
     workspace.deployed()
     start_apiserver(workspace, "node-1")
     assert ports_open_to_a_kubelet(workspace) == [2379, 2380]
-    (shared,) = workspace.verify().findings("ca.shared", "warning")
-    assert shared["remedy"] == Mentions("etcd_ca", "intermediate", "`nornir-etcd certs rotate-ca`")
 
     workspace.inventory(data=OWN)
+    (shared,) = workspace.verify().findings("ca.shared", "warning")
+    assert shared["remedy"] == Mentions("`nornir-etcd certs rotate-ca`", without=["etcd_ca"])
     containers = workspace.containers()
     assert workspace.deploy().cluster["authority"]["kind"] == "cluster"
     assert workspace.containers() == containers

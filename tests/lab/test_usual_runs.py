@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.lab
 
 SETTINGS = ONE_LEADER | {
-    "etcd_ca": "intermediate",
+    "etcd_ca": None,
     "etcd_heartbeat_interval": 500,
     "etcd_wal_fsync_warning_ms": 10_000,
     "etcd_backend_commit_warning_ms": 10_000,

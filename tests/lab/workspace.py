@@ -50,9 +50,9 @@ ONLY_FOR_RUNS = re.compile(
 )
 """Settings that leave no trace on a host."""
 OF_ANY_LAB = {"member.disk.fsync", "member.disk.commit", "member.slow", "ca.shared"}
-"""Warnings that the disks and cores of the machine decide, while other tests run, and that of an unset `etcd_ca`."""
+"""Warnings that the disks and cores of the machine decide, while other tests run, and that of `etcd_ca: cluster`."""
 SHARED_CA = {"code": "ca.shared", "reason": "a lab"}
-"""Most tests leave `etcd_ca` unset. Without this waiver, its warning would be the first line of every report."""
+"""Most tests have `etcd_ca: cluster`. Without this waiver, its warning would be the first line of every report."""
 
 
 @dataclass(frozen=True)
@@ -111,11 +111,16 @@ class Workspace:
     def inventory(
         self, *, data: dict[str, Any] | None = None, hosts: dict[str, Any] | None = None, ipv6: bool = False
     ) -> None:
-        """Write the inventory: `data` for the group etcd, `hosts` for single hosts (None leaves one out)."""
+        """Write the inventory: `data` for the group etcd, `hosts` for single hosts (None leaves one out).
+
+        Unless `data` names `etcd_ca`, it is `cluster`, so that a test can sign with ca.pem. None leaves it unset.
+        """
         data = QUICK_KUBELET | (data or {})
         waivers = data.get("etcd_waivers", [])
         if "etcd_ca" not in data and all(waiver["code"] != SHARED_CA["code"] for waiver in waivers):
             data["etcd_waivers"] = [*waivers, SHARED_CA]
+        if data.setdefault("etcd_ca", "cluster") is None:
+            del data["etcd_ca"]
         write_inventory(self.lab, self.directory, groups={"etcd": {"data": data}}, hosts=hosts or {}, ipv6=ipv6)
         config = yaml.safe_load((self.directory / "config.yaml").read_text())
         log = str(self.directory / "nornir.log")

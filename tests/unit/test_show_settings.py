@@ -12,7 +12,7 @@ def folder(tmp_path):
     assert run(PROGRAM, "init", ".", cwd=tmp_path).code == 0
     files = {
         "hosts": "a: {groups: [etcd], data: {etcd_timeout: 7}}\nb: {groups: [etcd]}",
-        "groups": "etcd: {data: {etcd_timeout: 5, etcd_version: 3.5.30-0, etcd_ca: cluster}}",
+        "groups": "etcd: {data: {etcd_timeout: 5, etcd_version: 3.5.30-0, etcd_key_type: ecdsa-p256}}",
         "defaults": "data: {etcd_cert_days: 90, rack: r1}",
     }
     for name, text in files.items():

@@ -24,6 +24,7 @@ from nornir_etcd.model.observation import ApiServerState, ClusterObservation
 from nornir_etcd.model.paths import CA, CERTIFICATE, KEY, MANIFEST_MODE, PURGED_INFIX, REMOVED_INFIX, Layout
 from nornir_etcd.observe.database_sizes import read_database_sizes
 from nornir_etcd.plan.apiserver.reliance import etcd_files_in_use
+from nornir_etcd.plan.certificates.installed import has_certificate_in_advance
 from nornir_etcd.plan.deployment.other_tools import unneeded_pki_files
 from nornir_etcd.ssh.push import RunScript, WriteFile
 from nornir_etcd.ssh.result import last_lines, script_error
@@ -172,7 +173,7 @@ def _removable_files(member: MemberState) -> tuple[str, ...]:
 def _unused_client_files(member: MemberState, cluster: Cluster) -> tuple[str, ...]:
     """Return the files that `deploy` has placed for an API server, in advance or in a cluster that ends."""
     paths = member.paths
-    is_ours = not paths.foreign and (member.settings.etcd_ca == "intermediate" or cluster.is_retiring)
+    is_ours = not paths.foreign and (has_certificate_in_advance(member) or cluster.is_retiring)
     if not is_ours or member.host.apiserver is not None:
         return ()
     return paths.apiserver_key, paths.apiserver_certificate

@@ -126,6 +126,9 @@ def _rotation_command(check: Check) -> str:
     """Return the instruction that gives etcd a new CA of its own, which does not expire soon."""
     rotate = "run `nornir-etcd certs rotate-ca`"
     setting = check.state.members[0].settings.etcd_ca
+    if setting is None:
+        authority = check.facts.authority
+        setting = "dedicated" if authority and authority.kind == "dedicated" else "intermediate"
     is_expiring = any(_is_general_ca_expiring(member, check.facts.now) for member in check.state.members)
     needed = "dedicated" if is_expiring or setting == "dedicated" else "intermediate"
     return rotate if setting == needed else f"set etcd_ca to {needed} in the inventory, and {rotate}"
@@ -153,8 +156,8 @@ def _check_shared(check: Check) -> Finding:
     Cause: etcd trusts the general CA of Kubernetes. So a kubelet's client certificate can read and write all data in
     etcd.
 
-    Remedy: Set `etcd_ca` to `intermediate` and run `nornir-etcd certs rotate-ca`. If another tool manages the
-    certificates, give etcd its own CA with that tool.
+    Remedy: Run `nornir-etcd certs rotate-ca`. If `etcd_ca` is `cluster`, remove that setting first. If another tool
+    manages the certificates, give etcd its own CA with that tool.
     """
     shared: dict[str, str] = {}  # This has the path of the general CA, by member name.
     for member in check.state.members:

@@ -101,7 +101,7 @@ def rotation_refusals(desired: DesiredState, state: ClusterState, store: StoreCo
     if settings.etcd_ca == "cluster":
         why = "etcd shares its CA with Kubernetes (etcd_ca is 'cluster'), and that CA is not replaced"
         yield Refusal(
-            "rotation.shared_ca", state.name, why, remedy="set etcd_ca to intermediate to give etcd its own CA"
+            "rotation.shared_ca", state.name, why, remedy="remove etcd_ca from the inventory to give etcd its own CA"
         )
     if store.ca.certificate is None or state.phase != "live":
         yield no_quorum_refusal(state, HEALTHY_FIRST)

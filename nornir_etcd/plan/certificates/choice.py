@@ -1,7 +1,7 @@
 """Decides which kind of CA etcd gets.
 
 `etcd_ca` chooses the CA of a new cluster, and the next CA of a rotation. It never changes the CA of a cluster that may
-have clients: their certificates are from the CA that is there.
+have clients: their certificates are from the CA that is there. If it is unset, etcd gets a CA of its own.
 """
 
 from typing import NamedTuple
@@ -31,16 +31,23 @@ class FirstCas(NamedTuple):
     uses_cluster_ca: bool
 
 
+def next_ca_kind(settings: Settings, store: StoreContent) -> str:
+    """Return the value of `etcd_ca` that applies. If it is unset, a self-signed CA of etcd is followed by another."""
+    newest = store.trust.trusted[-1]
+    is_self_signed = newest != CLUSTER and not store.split_ca(newest)[1]
+    return settings.etcd_ca or ("dedicated" if is_self_signed else "intermediate")
+
+
 def makes_intermediate(settings: Settings, store: StoreContent) -> bool:
     """Whether the cluster's CA signs the next CA of etcd. Otherwise that CA is self-signed."""
-    return settings.etcd_ca == "intermediate" and not store.no_intermediate_reason
+    return next_ca_kind(settings, store) == "intermediate" and not store.no_intermediate_reason
 
 
 def describe_next_ca(settings: Settings, store: StoreContent) -> str:
     """Return a phrase for the next CA of etcd, with the reason if it is not the kind that `etcd_ca` names."""
     if makes_intermediate(settings, store):
         return "a new CA below the cluster's"
-    if settings.etcd_ca == "intermediate":
+    if next_ca_kind(settings, store) == "intermediate":
         return f"a new self-signed CA ({store.no_intermediate_reason})"
     return "a new CA"
 
@@ -54,7 +61,7 @@ def first_cas(state: ClusterState, store: StoreContent, *, is_restored: bool) ->
     cluster_ca = Step("", Action.MAKE_CA, f"{settings.generate_certs_dir} has no CA, and no host has one")
     if settings.etcd_ca == "cluster" or _may_have_clients(state, store, is_restored=is_restored):
         return FirstCas((cluster_ca,) if is_missing else (), uses_cluster_ca=True)
-    if is_missing and settings.etcd_ca == "intermediate":
+    if is_missing and next_ca_kind(settings, store) == "intermediate":
         below = Step("", Action.MAKE_ETCD_CA, "etcd gets a new CA below the cluster's, and trusts no other")
         return FirstCas((cluster_ca, below), uses_cluster_ca=True)
     own = Step("", Action.MAKE_ETCD_CA, f"etcd gets {describe_next_ca(settings, store)}, and trusts no other")

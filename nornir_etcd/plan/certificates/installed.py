@@ -51,6 +51,17 @@ def installed_fingerprints(member: MemberState, path: str) -> frozenset[str]:
     return frozenset([describe(pem).fingerprint] if cas_in([pem]) else [])
 
 
+def has_certificate_in_advance(member: MemberState) -> bool:
+    """Whether the client certificate at the API server's path is one that `deploy` places on every host.
+
+    If `etcd_ca` is unset, only the file shows that: etcd's intermediate CA follows the certificate in it.
+    """
+    if member.settings.etcd_ca is not None:
+        return member.settings.etcd_ca == "intermediate"
+    chain = cas_in([member.host.texts.get(member.paths.apiserver_certificate, "").encode()])
+    return any(map(_own_name, chain[1:]))
+
+
 def how_to_get_ca(settings: Settings) -> str:
     """Return how a copy of the workspace gets the cluster's present CAs with their keys."""
     folder = settings.generate_certs_dir

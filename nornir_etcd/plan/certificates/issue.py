@@ -20,7 +20,7 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver import certificates
 from nornir_etcd.plan.apiserver.owners import parse_endpoint
 from nornir_etcd.plan.certificates.ca_refusals import borrowed_ca_refusal, ca_refusals
-from nornir_etcd.plan.certificates.choice import first_cas, general_ca
+from nornir_etcd.plan.certificates.choice import first_cas, general_ca, next_ca_kind
 from nornir_etcd.plan.certificates.existing import CertificatePlan, plan_existing
 from nornir_etcd.plan.desired import AS_DUE, DesiredState, Renewal
 from nornir_etcd.plan.step import Step
@@ -127,7 +127,7 @@ def plan_certificates(  # noqa: PLR0913 - the state, and what else the plan does
         if reason := signer.renewal_reason(member, store.leaves.get(member.name), leaf_request(member)):
             issue.append(Step(member.name, Action.ISSUE_CERTIFICATE, f"its certificate: {reason}"))
         place += _copy_steps(member, store, new=bool(reason), first_start=member.name in bootstrap)
-        if not _needs_apiserver_certificate(member, has_own_ca=has_own_ca):
+        if not _needs_apiserver_certificate(member, store, has_own_ca=has_own_ca):
             continue
         if reason := signer.renewal_reason(
             member, store.apiservers.get(member.name), certificates.client_certificate_request(member)
@@ -144,7 +144,7 @@ def _borrows_client(state: ClusterState, store: StoreContent) -> bool:
     return is_deployed and store.client.certificate is None and bool(store.known) and not store.can_sign
 
 
-def _needs_apiserver_certificate(member: MemberState, *, has_own_ca: bool) -> bool:
+def _needs_apiserver_certificate(member: MemberState, store: StoreContent, *, has_own_ca: bool) -> bool:
     """Whether a host gets a client certificate for an API server.
 
     API servers are installed after etcd, and the cluster's CA cannot sign a certificate that etcd's own CA accepts. So
@@ -152,7 +152,11 @@ def _needs_apiserver_certificate(member: MemberState, *, has_own_ca: bool) -> bo
     """
     if isinstance(member.host.apiserver, Unknown):
         return False
-    return member.host.apiserver is not None or (has_own_ca and member.settings.etcd_ca == "intermediate")
+    if member.host.apiserver is not None:
+        return True
+    if member.name in store.apiservers and member.settings.etcd_ca != "dedicated":
+        return has_own_ca  # It is renewed, even if etcd's CA had to be self-signed.
+    return has_own_ca and not store.is_borrowed and next_ca_kind(member.settings, store) == "intermediate"
 
 
 def member_renewal_reason(member: Member, store: StoreContent, now: datetime, renewal: Renewal = AS_DUE) -> str | None:

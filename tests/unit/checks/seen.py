@@ -27,7 +27,7 @@ CRITICAL = Severity.CRITICAL
 UNKNOWN = Severity.UNKNOWN
 DEAD = Unknown("master-3: no route to host")
 SHARED_CA = ("ca.shared", WARNING)
-"""Every cluster here has this finding, because `etcd_ca` is unset."""
+"""Every cluster here has this finding, because the CA of `deployed` is the cluster's."""
 
 
 def check(facts: ClusterFacts) -> list[Finding]:

@@ -103,7 +103,9 @@ def test_etcd_that_trusts_the_general_ca_is_a_warning_once_for_the_cluster() -> 
     one = found(deployed(), "ca.shared")
     assert one.severity is WARNING
     assert GENERAL in one.message
-    assert one.remedy == Mentions("etcd_ca", "intermediate", "`nornir-etcd certs rotate-ca`")
+    assert one.remedy == Mentions("`nornir-etcd certs rotate-ca`", without=["etcd_ca"])
+    chosen = found(deployed(etcd_ca="cluster"), "ca.shared")
+    assert chosen.remedy == Mentions("etcd_ca", "intermediate", "`nornir-etcd certs rotate-ca`")
     assert one.evidence == {"members": "master-1, master-2, master-3"}
 
 

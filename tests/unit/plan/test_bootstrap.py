@@ -32,10 +32,13 @@ def finish(world: World) -> None:
 def test_a_new_cluster_starts_with_all_members_in_one_wave() -> None:
     assert actions(World()) == [
         ("make-ca", [""]),
+        ("make-etcd-ca", [""]),
         ("issue-client", [""]),
         ("issue-certificate", ["1", "2", "3"]),
+        ("issue-apiserver", ["1", "2", "3"]),
         ("pull-image", ["1", "2", "3"]),
         ("prepare-member", ["1", "2", "3"]),
+        ("place-apiserver-files", ["1", "2", "3"]),
         ("start-member", ["1", "2", "3"]),
     ]
 
@@ -67,7 +70,7 @@ def test_a_start_shows_the_whole_manifest_as_its_diff() -> None:
     assert all(step.diff.startswith("--- /dev/null\n+++ /etc/kubernetes/manifests/etcd.yaml\n") for step in starts)
 
 
-@pytest.mark.parametrize("waves", range(6))
+@pytest.mark.parametrize("waves", range(9))
 def test_a_bootstrap_killed_after_any_wave_is_completed_by_the_same_plan(waves: int) -> None:
     world = World()
     whole = [wave[0].action for wave in world.plan().waves]
@@ -80,8 +83,8 @@ def test_a_bootstrap_killed_after_any_wave_is_completed_by_the_same_plan(waves: 
 def test_a_bootstrap_killed_while_it_prepared_is_completed(prepared: int) -> None:
     world = World()
     planned = world.plan()
-    world.carry_out(planned, waves=4)
-    for step in planned.waves[4][:prepared]:
+    world.carry_out(planned, waves=6)
+    for step in planned.waves[6][:prepared]:
         world.carry_out_step(step)
     assert actions(world)[0] == ("prepare-member", ["1", "2", "3"][prepared:])
     finish(world)
@@ -94,7 +97,7 @@ def test_a_bootstrap_killed_while_it_started_is_completed_and_prepares_nothing_a
 ) -> None:
     world = World()
     planned = world.plan()
-    world.carry_out(planned, waves=5)
+    world.carry_out(planned, waves=8)
     for number in range(1, written + 1):
         node = world[number]
         node.manifest = world.expected[node.name]
@@ -112,7 +115,7 @@ def test_a_bootstrap_killed_while_it_started_is_completed_and_prepares_nothing_a
 
 def test_a_member_of_a_live_bootstrap_that_never_started_is_started() -> None:
     world = World()
-    world.carry_out(world.plan(), waves=5)
+    world.carry_out(world.plan(), waves=8)
     for number in (1, 2):
         world[number].manifest = world.expected[world[number].name]
         world.start(world[number])
@@ -124,7 +127,7 @@ def test_a_member_of_a_live_bootstrap_that_never_started_is_started() -> None:
 @pytest.mark.parametrize("manifest", [False, True])
 def test_no_guard_is_made_if_others_have_data_or_a_manifest(*, manifest: bool) -> None:
     world = World()
-    world.carry_out(world.plan(), waves=5)
+    world.carry_out(world.plan(), waves=8)
     world[1].manifest = world.expected["master-1"]
     if not manifest:
         world.start(world[1])
@@ -184,7 +187,7 @@ def test_an_unreachable_host_stops_the_work_on_a_cluster_without_a_quorum(life: 
     for node in world.nodes.values():
         node.up = False
     if life == "starting":
-        world.carry_out(world.plan(), waves=5)
+        world.carry_out(world.plan(), waves=8)
         world[1].manifest = world.expected["master-1"]
     world[3].error = Unknown("master-3: connection refused")
     assert world.refusals() == "master-3: connection refused"

@@ -236,7 +236,7 @@ def test_other_differences_are_not_changed_as_a_side_effect() -> None:
 
 
 def test_the_clusters_ca_is_not_replaced() -> None:
-    (refused,) = next_plan(deployed()).refusals
+    (refused,) = next_plan(deployed(etcd_ca="cluster")).refusals
     assert refused == Refused("rotation.shared_ca", "example", "etcd_ca", "'cluster'")
 
 
@@ -275,7 +275,7 @@ def test_a_ca_of_the_cluster_that_lies_there_does_not_sign_for_a_new_etcd_that_s
 def test_the_clusters_ca_is_not_gone_back_to() -> None:
     world = rotating()
     complete(world)
-    back = deployed()
+    back = deployed(etcd_ca="cluster")
     back.store = world.store
     assert Refused("ca.setting", "example", "'cluster'", "separate") in back.plan().refusals
 

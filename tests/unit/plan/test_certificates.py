@@ -55,9 +55,12 @@ def test_certs_makes_and_places_everything_and_restarts_nobody() -> None:
     world.store = empty_store()
     assert ids(world) == [
         "controller/make-ca",
+        "controller/make-etcd-ca",
         "controller/issue-client",
         *(f"master-{number}/issue-certificate" for number in (1, 2, 3)),
+        *(f"master-{number}/issue-apiserver" for number in (1, 2, 3)),
         *(f"master-{number}/place-files" for number in (1, 2, 3)),
+        *(f"master-{number}/place-apiserver-files" for number in (1, 2, 3)),
     ]
     world.carry_out(world.plan(command=CERTS))
     assert not ids(world)

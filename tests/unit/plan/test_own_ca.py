@@ -1,4 +1,4 @@
-"""Which CA a cluster gets with `etcd_ca: intermediate`, and when a rotation waits for clients."""
+"""Which CA a cluster gets if `etcd_ca` is unset or `intermediate`, and when a rotation waits for clients."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ spec:
 
 
 def new_cluster(ca: Pair | None = None, **store: bool) -> World:
-    return World(3, empty_store()._replace(ca=ca or Pair(), **store), etcd_ca="intermediate")
+    return World(3, empty_store()._replace(ca=ca or Pair(), **store))
 
 
 def cluster_ca() -> Pair:
@@ -108,9 +108,17 @@ def test_a_ca_on_the_hosts_that_the_controller_lacks_is_not_bypassed() -> None:
     assert world.plan().refusals == (Refused("ca.missing", "master-1", "ca-key.pem", "dedicated"),)
 
 
-@pytest.mark.parametrize("setting", ["intermediate", "dedicated"])
-def test_a_running_cluster_keeps_its_ca(setting: str) -> None:
+@pytest.mark.parametrize("setting", [None, "intermediate", "dedicated"])
+def test_a_running_cluster_keeps_its_ca(setting: str | None) -> None:
     assert not deployed(etcd_ca=setting).plan().steps
+
+
+def test_a_first_deploy_that_has_issued_a_certificate_of_the_clusters_ca_continues_with_it() -> None:
+    world = World(3, etcd_ca="cluster")
+    world.carry_out(world.plan(), waves=2)
+    planned = World(3, world.store).plan()
+    assert new_cas(planned) == []
+    assert "issue-apiserver" not in {step.action for step in planned.steps}
 
 
 def test_the_ca_of_a_backup_stays() -> None:
@@ -130,7 +138,7 @@ def test_an_api_server_that_waits_with_its_own_certificate_is_not_locked_out(
 
 
 def test_a_rotation_to_an_intermediate_pauses_only_before_the_clusters_ca_is_dropped() -> None:
-    world = deployed(etcd_ca="intermediate")
+    world = deployed()
     world[1].apiserver = ApiServerState(parse_apiserver(APISERVER % "kubernetes.pem"), ())
     assert rotate(world, RotationOptions()).notes[-1] == Mentions("paused", "clients_use_new=True")
     leaves = [world.store.client, *world.store.leaves.values(), *world.store.apiservers.values()]

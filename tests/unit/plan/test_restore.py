@@ -142,10 +142,11 @@ def test_new_hosts_get_certificates_and_images_first() -> None:
     _, found = planned(World())
     assert not found.refusals
     steps = actions(found)
-    assert steps[:3] == ["fetch-backup", "make-ca", "issue-client"]
-    assert steps[-7:] == [
+    assert steps[:4] == ["fetch-backup", "make-ca", "make-etcd-ca", "issue-client"]
+    assert steps[-8:] == [
         "pull-image",
         "place-files",
+        "place-apiserver-files",
         "restore-data",
         "replace-data",
         "start-restored-member",
