@@ -27,7 +27,7 @@ from nornir_etcd.model.node import CORDON_ANNOTATION
 from nornir_etcd.model.own_keys import DIAGNOSE_KEY, LOCK_KEY, RESTARTING_KEY
 from nornir_etcd.model.running import LOCK_FOLDER
 from nornir_etcd.pki.store_content import TRUST
-from nornir_etcd.signers.store import BUNDLE
+from nornir_etcd.signers.store import BACKUP_DUE, BUNDLE
 from nornir_etcd.ssh import upload
 from nornir_etcd.ssh.push import STAGED_PREFIX
 
@@ -281,6 +281,7 @@ def _controller() -> dict[str, str]:
         code(f"{certs}/authorities/NAME/"): "A CA for etcd alone. It stays when it is no longer trusted.",
         code(f"{certs}/{TRUST}"): "Which CA signs, and which ones are trusted.",
         code(f"{certs}/{BUNDLE}"): "Both CAs, during a rotation.",
+        code(f"{certs}/{BACKUP_DUE}"): "Names the new CA of a rotation, until the rotation has saved its backup.",
         code(f"{certs}/.lock"): "Keeps two runs from writing certificates at once.",
         **{code(f"{store}/{path.replace(backup.id, 'TIME')}"): text for path, text in files.items()},
         code(f"{store}/CLUSTER/*.start"): "Records that `deploy`, `restore` or `recover` has started a cluster.",

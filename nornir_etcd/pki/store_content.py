@@ -47,6 +47,7 @@ class StoreContent(NamedTuple):
     is_locked: bool = False  # Whether the signing CA's key needs a passphrase that this run does not have.
     is_borrowed: bool = False  # Whether the CAs are those that the hosts trust, because the folder lacks them.
     is_shared: bool = False  # Whether a colleague has put the cluster's CAs into the workspace's shared file.
+    awaits_backup: bool = False  # Whether the rotation to the signing CA has yet to save its backup.
     outdated: str = ""  # What shows that the folder has older CAs than the hosts; empty if it does not.
 
     @property

@@ -52,7 +52,7 @@ def certs_rotate_ca(
     Phase 1: members trust both CAs (rolling restart). Phase 2: members serve certificates of the new CA. Phase 3:
     members no longer trust the old CA (rolling restart). Before a phase that would lock a client out, the command
     pauses, lists the connected clients and shows what they need. Confirm that they have it with --clients-trust-new and
-    --clients-use-new. To continue an interrupted rotation, run the same command again. If you pass --hosts, name all
-    members of a cluster.
+    --clients-use-new. The rotation ends with a backup, which has the new CA's key. To continue an interrupted rotation,
+    run the same command again. If you pass --hosts, name all members of a cluster.
     """
     return run(certs_rotate_ca, locals())

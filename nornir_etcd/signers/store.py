@@ -39,6 +39,7 @@ if TYPE_CHECKING:
 
 
 BUNDLE = "trusted.pem"
+BACKUP_DUE = "backup-due"
 ANSIBLE_ROLE_PAIR = "etcd"  # The Ansible role stores etcd.pem and etcd-key.pem in the same folder.
 
 _WRITE_LOCK = threading.Lock()
@@ -54,8 +55,9 @@ class CertificateStore:
 
     etcd's own CAs are in `authorities/NAME/ca.pem` and `ca-key.pem`. In the file of an intermediate CA, its issuers
     follow it. `trust.json` stores which CA signs and which ones are trusted. Without this file, only the cluster's CA
-    is used. While two CAs are trusted, `trusted.pem` contains both. The files of a former CA are kept. In a cluster
-    that another tool built, `authorities` has any further CAs, such as one for the peers.
+    is used. While two CAs are trusted, `trusted.pem` contains both. The files of a former CA are kept. `backup-due`
+    names the new CA of a rotation until its backup is saved. In a cluster that another tool built, `authorities` has
+    any further CAs, such as one for the peers.
 
     Args:
         directory: the folder; created by the first write.
@@ -110,6 +112,7 @@ class CertificateStore:
             has_trust_file=(self.directory / TRUST).exists(),
             is_locked=keys.is_encrypted(signer.key or b"") and not self._has_passphrase(),
             is_shared=self._shared is not None and self._shared.exists(),
+            awaits_backup=private_files.read_private_file(self.directory / BACKUP_DUE) == trust.signer.encode(),
         )
 
     def _has_passphrase(self) -> bool:
@@ -289,6 +292,14 @@ class CertificateStore:
         """
         self._change_phase("new-leaves", Trust.retired)
 
+    def end_rotation(self) -> None:
+        """Record that the last rotation needs no backup any more.
+
+        Raises:
+            OSError: the record cannot be removed.
+        """
+        (self.directory / BACKUP_DUE).unlink(missing_ok=True)
+
     def write_leaf(self, name: str, leaf: Leaf, replaces: Collection[str] = ()) -> None:
         """Write a member's certificate and key, with the fingerprints of the hosts' certificates that it replaces.
 
@@ -328,6 +339,8 @@ class CertificateStore:
             trust = self._read_trust()
             if trust.phase != phase:
                 raise PkiError(f"{self.directory / TRUST}", expected=f"the phase {phase}", found=trust.phase)
+            if change(trust).phase == "settled":
+                private_files.write_private_file(self.directory / BACKUP_DUE, trust.signer.encode())
             self._write_trust(change(trust))
 
     def _read_trust(self) -> Trust:

@@ -12,10 +12,11 @@ example, from the CA "old" to the CA "new":
     ADD_CA          old, new   old     trust-both    copy both CAs, restart in turn
     SWITCH_SIGNER   old, new   new     new-leaves    copy new certificates, no restart
     RETIRE_CA       new        new     settled       copy the new CA alone, restart in turn
+    SAVE_BACKUP     new        new     settled       none: the backup has the new CA's key
 
-This module plans only the steps in the first column, each of which changes the controller's folder. The work on the
-hosts is planned like any other difference between the expected and the actual state, so an interrupted run can be
-continued. Before a step that would lock a client out, the rotation pauses: see `_pause`.
+This module plans only the steps in the first column, which change the controller's folder. The work on the hosts is
+planned like any other difference between the expected and the actual state, so an interrupted run can be continued.
+Before a step that would lock a client out, the rotation pauses: see `_pause`.
 """
 
 from __future__ import annotations
@@ -39,6 +40,7 @@ from nornir_etcd.plan.apiserver.certificates import ApiServers, plan_apiserver_r
 from nornir_etcd.plan.certificates.choice import describe_next_ca
 from nornir_etcd.plan.certificates.installed import how_to_get_ca
 from nornir_etcd.plan.clients import client_notes
+from nornir_etcd.plan.data.backup import backup_sender
 from nornir_etcd.plan.quorum import HEALTHY_FIRST, runtime_refusal
 from nornir_etcd.plan.step import Plan, Step
 
@@ -170,6 +172,8 @@ def next_phase(desired: DesiredState, state: ClusterState, store: StoreContent, 
     """
     if refusals := incomplete_phase_refusals(state):
         return Plan(refusals=tuple(refusals))
+    if store.trust.phase == "settled" and desired.find(RotationSeen) is not None:
+        return _last_step(desired, state, store, clients)
     if store.trust.phase == "settled" and (reason := _reason_not_to_begin(desired, store)):
         return Plan(notes=(*clients.unready, reason))
     if pause := _pause(desired, store):
@@ -196,6 +200,32 @@ def next_phase(desired: DesiredState, state: ClusterState, store: StoreContent, 
         ),
     }[store.trust.phase]
     return Plan(waves=((Step("", action, reason),),), notes=(next_steps_note,), again=True)
+
+
+def _last_step(desired: DesiredState, state: ClusterState, store: StoreContent, clients: ApiServers) -> Plan:
+    """Plan the backup that ends a rotation. Without it, the new CA's key would be lost with this machine."""
+    notes = (*clients.unready, f"the rotation is complete: only '{_signing_ca(store).subject}' is trusted")
+    if declined := _declined_backup_note(state):
+        return Plan(notes=(*notes, declined))
+    step = Step(backup_sender(state, desired.scope), Action.SAVE_BACKUP, "so that a backup has the new CA's key")
+    return Plan(((step,),), notes=notes)
+
+
+def _declined_backup_note(state: ClusterState) -> str:
+    """Return what to do because backups must not have the keys of CAs; empty if they have them."""
+    settings = state.members[0].settings
+    if settings.etcd_backup_content == "all":
+        return ""
+    problem = f"no backup gets the new CA's key, because etcd_backup_content is `{settings.etcd_backup_content}`"
+    return f"{problem}: keep a copy of {settings.generate_certs_dir} on another machine"
+
+
+def with_backup_note(planned: Plan, _desired: DesiredState, state: ClusterState) -> Plan:
+    """Announce the rotation's backup in a plan that ends before it, so that a dry run shows it."""
+    if not planned.again:
+        return planned
+    note = _declined_backup_note(state) or "the rotation ends with a backup, which has the new CA's key"
+    return planned._replace(notes=(*planned.notes, note))
 
 
 def _pause(desired: DesiredState, store: StoreContent) -> str:
@@ -225,8 +255,6 @@ def _is_below_former_ca(store: StoreContent) -> bool:
 def _reason_not_to_begin(desired: DesiredState, store: StoreContent) -> str:
     """Return why no new rotation begins; empty if one does."""
     signer = _signing_ca(store)
-    if desired.find(RotationSeen) is not None:
-        return f"the rotation is complete: only '{signer.subject}' is trusted"
     age = (desired.now - signer.not_before).total_seconds() / 3600
     if store.trust.signer == CLUSTER or desired.get(RotationOptions).force or age >= MIN_CA_AGE_HOURS:
         return ""

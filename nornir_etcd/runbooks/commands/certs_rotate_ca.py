@@ -9,13 +9,14 @@ from nornir_etcd.observe.clients import observe_clients
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
 from nornir_etcd.plan.apiserver.planner import KubeadmConfig
-from nornir_etcd.plan.certificates.ca_rotation import RotationOptions, RotationSeen, is_rotating
+from nornir_etcd.plan.certificates.ca_rotation import RotationOptions, RotationSeen, is_rotating, with_backup_note
 from nornir_etcd.plan.certificates.sharing import with_export
 from nornir_etcd.plan.data.backup import with_backup_first
 from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.renewal import plan_rotation
 from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged
+from nornir_etcd.runbooks.commands.rotation_backup import conclude_backup, is_backup_due
 from nornir_etcd.runbooks.commands.shared_cas import read_shared_cas
 
 
@@ -29,11 +30,12 @@ def certs_rotate_ca_command(rotation: RotationOptions) -> Command:
             independent_of={"apiservers"},
             refuses=(guards.uneditable_settings, *guards.UNCLEAR_CLUSTER),
             decides=plan_rotation,
-            completes=(guards.with_other_tool_notes, with_backup_first, with_export),
+            completes=(guards.with_other_tool_notes, with_backup_first, with_export, with_backup_note),
             rounds=12,  # Each of the three phases changes certificates, members and API servers.
         ),
         preflight=Preflight(checks=(check_ready_to_start,)),
         checks=(served.check, authorities.check),
+        concludes=conclude_backup,
     )
 
 
@@ -46,4 +48,6 @@ def read_clients_if_rotating(situation: Situation) -> Situation:
 
 def remember_rotation(situation: Situation) -> Situation:
     """Add `RotationSeen` to the inputs if a rotation is in progress. The run keeps its inputs to its end."""
-    return situation.with_inputs(RotationSeen()) if is_rotating(situation.state, situation.content) else situation
+    if is_rotating(situation.state, situation.content) or is_backup_due(situation):
+        return situation.with_inputs(RotationSeen())
+    return situation

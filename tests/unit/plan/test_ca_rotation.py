@@ -334,7 +334,8 @@ def test_a_run_that_begins_after_any_step_of_a_rotation_begins_no_other() -> Non
     assert not is_rotating(cluster_state(world.cluster, world.observe()), world.store)
     world.inputs = (RotationSeen(),)
     last = next_plan(world, ALL._replace(force=True))
-    assert (last.steps, last.notes) == ((), ("the rotation is complete: only 'etcd CA 0' is trusted",))
+    assert ([step.action for step in last.steps], last.again) == (["save-backup"], False)
+    assert last.notes == ("the rotation is complete: only 'etcd CA 0' is trusted",)
 
 
 def test_an_api_server_that_cannot_see_our_files_is_named_and_waited_for() -> None:
