@@ -280,7 +280,7 @@ def _controller() -> dict[str, str]:
         code("ca/CLUSTER.json"): "The CAs that a team shares, if `etcd_shared_ca_dir` is `ca`. Its format is 1.",
         code(f"{certs}/authorities/NAME/"): "A CA for etcd alone. It stays when it is no longer trusted.",
         code(f"{certs}/{TRUST}"): "Which CA signs, and which ones are trusted.",
-        code(f"{certs}/{BUNDLE}"): "Both CAs, during a rotation.",
+        code(f"{certs}/{BUNDLE}"): "The old and the new CA, during a rotation.",
         code(f"{certs}/{BACKUP_DUE}"): "Names the new CA of a rotation, until the rotation has saved its backup.",
         code(f"{certs}/.lock"): "Keeps two runs from writing certificates at once.",
         **{code(f"{store}/{path.replace(backup.id, 'TIME')}"): text for path, text in files.items()},

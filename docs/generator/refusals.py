@@ -153,7 +153,7 @@ CODES: Final = {
     "Certificates": {
         "ca.expired": "A CA has expired, and this command does not sign it again.",
         "ca.not_loaded": "etcd or an API server still runs with a CA that was replaced.",
-        "ca.missing": "The cluster uses a CA that the controller does not have.",
+        "ca.missing": "The controller lacks etcd's CA, or [its key](../how-to/replace-ca.md#if-the-key-is-lost).",
         "ca.no_key": "The private key of the CA is missing.",
         "ca.cannot_sign": "The CA cannot sign the certificates of the plan.",
         "ca.other": "The host and the controller have different CAs.",

@@ -38,6 +38,7 @@ from nornir_etcd.engine.consequences import with_consequences
 from nornir_etcd.engine.context import RunContext
 from nornir_etcd.engine.instructions import refusal_with_instructions
 from nornir_etcd.engine.interruption import STOPPED_NOTE
+from nornir_etcd.engine.key_advice import refusal_with_key_advice
 from nornir_etcd.engine.lineage import record_start, with_empty_start_consent
 from nornir_etcd.engine.locking import LOCK_RETRY_SECONDS, hold_locks, refusal_for_hold
 from nornir_etcd.engine.preflight import Preflight, run_preflight
@@ -162,7 +163,7 @@ class ChangeRunner:
         if not planned.refusals:
             return planned
         refusals = (refusal_with_instructions(refusal, self.command, situation) for refusal in planned.refusals)
-        return planned._replace(refusals=tuple(refusals))
+        return planned._replace(refusals=tuple(refusal_with_key_advice(refusal, situation) for refusal in refusals))
 
     def _confirm(self, run: RunContext, planned: Plan) -> Plan:
         """Ask for the confirmations that the plan needs. Return the plan, or a refused plan if one is not given."""

@@ -44,6 +44,9 @@ from nornir_etcd.report.refusal import refusal_fields
 from nornir_etcd.report.summary import rehearsal_only_count, unreached
 from nornir_etcd.signers.store import store_of
 
+# Only a copy without the CA's key needs the planners that this imports.
+lazy from nornir_etcd.engine.key_advice import findings_with_key_advice
+
 
 def cluster_report(command: Command, progress: ClusterProgress) -> ClusterReport:
     """Run the command's final checks, and return the cluster's report."""
@@ -206,6 +209,9 @@ def _selected_findings(
     # A finding that was not selected is still shown if it is the cause of another finding.
     explained_by = [finding.cause for finding in findings if finding.cause and not finding.waiver]
     causes = {(cause.code, cause.subject) for cause in explained_by}
+    store = situation.content
+    if cluster.declared and (store.ca.key is None or store.lacks_newest_key):
+        findings = findings_with_key_advice(findings, situation)
     is_changeable = (
         cluster.declared and cluster.has_mutual_tls and all(host.deploy_mode.can_start for host in cluster.hosts)
     )

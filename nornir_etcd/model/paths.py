@@ -136,6 +136,11 @@ class Layout(NamedTuple):
         return {path: self._key_beside(path) for path in (self.trusted_ca, self.peer_trusted_ca) if self.foreign}
 
     @property
+    def general_ca_keys(self) -> tuple[str, ...]:
+        """The paths at which Kubernetes may keep the key of the cluster's CA, which is never placed by this program."""
+        return () if self.foreign else (f"{self.ca_dir}/ca-key.pem", f"{self.ca_dir}/ca.key")
+
+    @property
     def links(self) -> dict[str, str]:
         """The symlinks at the Ansible role's paths for certificate and key, each with its expected target."""
         if self.foreign:
@@ -249,7 +254,7 @@ class Layout(NamedTuple):
         apiserver = (self.apiserver_manifest, self.apiserver_certificate, self.apiserver_key)
         kept = (self.former, self.other.former, self.moving, self.other.moving, self.stopped, self.other.stopped)
         replaced = (*kept, self.apiserver_stopped, self.apiserver_mark, self.defragmenting, *self.former_cas)
-        etcd = (*self.links, *self.modes, f"{self.etcd}/..data")
+        etcd = (*self.links, *self.modes, f"{self.etcd}/..data", *self.general_ca_keys)
         if self.foreign:
             etcd = (self.etcd, *self._etcd_certificates, *self.ca_keys.values(), *self.pairs, *self.pairs.values())
         # This order ensures that a manifest which is put back during the observation is seen at one of its paths.

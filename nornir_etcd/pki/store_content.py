@@ -56,6 +56,16 @@ class StoreContent(NamedTuple):
         return self.ca.key is not None and not self.is_locked
 
     @property
+    def lacks_newest_key(self) -> bool:
+        """Whether the key of the newest trusted CA is missing, so that not even the end of a rotation brings one."""
+        return bool(self.known) and self.authorities[self.trust.trusted[-1]].key is None
+
+    @property
+    def awaits_new_ca(self) -> bool:
+        """Whether nothing can be issued until the new CA of a rotation signs, because the former key is lost."""
+        return self.ca.key is None and self.trust.phase == "trust-both" and not self.lacks_newest_key
+
+    @property
     def authorities(self) -> dict[str, Pair]:
         """All CAs by name, the signing CA first."""
         return {self.trust.signer: self.ca, **self.other_authorities}

@@ -7,6 +7,8 @@ trusted CA only when it starts: https://etcd.io/docs/v3.5/op-guide/security/.)
     trust-both  the old CA signs, both are trusted
     new-leaves  the new CA signs, both are trusted
     settled     the new CA signs and is trusted
+
+If the new CA's key is lost on the way, another rotation begins from there, and both earlier CAs count as the old one.
 """
 
 from __future__ import annotations
@@ -23,7 +25,6 @@ CLUSTER = "cluster"
 Phase = Literal["settled", "trust-both", "new-leaves"]
 
 CA_NAME = r"[a-z0-9][a-z0-9-]{0,62}"
-MAX_TRUSTED = 2
 OWN_CA_NAME = r"etcd-\d{8}t\d{6}z"
 """The pattern for the name of a CA that this program has made for etcd. Its common name ends with it too."""
 
@@ -49,7 +50,7 @@ class Trust(NamedTuple):
         """The current phase of a rotation."""
         if len(self.trusted) == 1:
             return "settled"
-        return "trust-both" if self.signer == self.trusted[0] else "new-leaves"
+        return "new-leaves" if self.signer == self.trusted[-1] else "trust-both"
 
     def adding(self, name: str) -> Trust:
         """Return a copy in which a new CA is also trusted: the phase `trust-both`."""
@@ -84,7 +85,7 @@ def load_trust(text: bytes, where: str) -> Trust:
         signer = document["signer"]
         trusted = document["trusted"]
         is_valid = all(isinstance(name, str) and re.fullmatch(CA_NAME, name) for name in (signer, *trusted))
-        if is_valid and 1 <= len(set(trusted)) == len(trusted) <= MAX_TRUSTED and signer in trusted:
+        if is_valid and len(set(trusted)) == len(trusted) and signer in trusted:
             return Trust(signer, tuple(trusted))
     except ValueError, TypeError, KeyError, RecursionError:
         pass

@@ -80,6 +80,7 @@ class Action(StrEnum):
         return None if self.effect == "none" or self.effect == "replace-cluster" else self.effect  # noqa: PLR1714 - for mypy
 
     IMPORT_CAS = "import-cas", "controller", "none"
+    FETCH_CAS = "fetch-cas", "controller", "none"
     MAKE_CA = "make-ca", "controller", "none"
     MAKE_ETCD_CA = "make-etcd-ca", "controller", "none"
     ADD_CA = "add-ca", "controller", "none"

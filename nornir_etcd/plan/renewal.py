@@ -7,6 +7,8 @@ from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.plan.apiserver.certificates import plan_apiserver_rotation
 from nornir_etcd.plan.certificates import ca_rotation, expired_ca
 from nornir_etcd.plan.certificates.issue import plan_certificates
+from nornir_etcd.plan.certificates.lost_key import LostKey, plan_new_ca
+from nornir_etcd.plan.data.backup import backup_sender
 from nornir_etcd.plan.deploy import plan_deploy
 from nornir_etcd.plan.deployment import (
     ansible_role,
@@ -42,6 +44,8 @@ def plan_rotation(desired: DesiredState, state: ClusterState, store: StoreConten
         refusals.append(Refusal("selection.partial", state.name, fault, remedy="select all its hosts"))
     if refusals:
         return Plan(refusals=tuple(refusals))
+    if store.lacks_newest_key:
+        return plan_new_ca(desired.get(LostKey), state)
     planned = plan_deploy(desired, state, store)
     if planned.refusals or planned.steps:
         return planned._replace(again=True)
@@ -50,4 +54,4 @@ def plan_rotation(desired: DesiredState, state: ClusterState, store: StoreConten
     is_due = store.trust.phase != "settled" or bool(clients.with_other_cas)
     if clients.restarts and is_due and store.trust.trusted != (CLUSTER,):
         return Plan(waves=clients.restarts, again=True)
-    return ca_rotation.next_phase(desired, state, store, clients)
+    return ca_rotation.next_phase(desired, state, store, clients, backup_sender(state, desired.scope))

@@ -62,6 +62,7 @@ _BY_CLUSTERS = {
     (Action.RETIRE_MEMBER,): SummaryPhrase("retire", "retired", "the cluster", "{} clusters"),
     (Action.EXPORT_CAS,): _cluster_phrase("share", "shared", "the CAs"),
     (Action.IMPORT_CAS,): _cluster_phrase("import", "imported", "the shared CAs"),
+    (Action.FETCH_CAS,): _cluster_phrase("fetch", "fetched", "the hosts' CAs"),
     (Action.COMPACT,): _cluster_phrase("compact", "compacted", "the history"),
     (Action.DISARM_NOSPACE,): _cluster_phrase("disarm", "disarmed", "the alarm NOSPACE"),
     (Action.DISARM_ALARM,): _cluster_phrase("disarm", "disarmed", "an alarm"),

@@ -39,6 +39,7 @@ def certs_rotate_ca(
     clients_trust_new: Annotated[bool, Option("Confirm that all clients trust the new CA.")] = False,
     clients_use_new: Annotated[bool, Option("Confirm that all clients use certificates of the new CA.")] = False,
     force: Annotated[bool, Option("Replace a CA younger than 24 hours.")] = False,
+    accept_new_ca: Annotated[bool, Option("Confirm that the CA's key is lost, and replace the CA without it.")] = False,
     builtin: Builtin = False,
     canary: Canary = 0,
     batch: Batch = 0,

@@ -99,7 +99,8 @@ class CertificateStore:
         for name in trust.trusted:
             if name != CLUSTER and authorities.get(name, Pair()).certificate is None:
                 path = self._authorities / name / CA_CERTIFICATES[0]
-                raise PkiError(f"{path}", found="the certificate of this trusted CA is missing", remedy="restore it")
+                remedy = f"restore it; if it is lost, move {TRUST} aside, and run `nornir-etcd certs rotate-ca`"
+                raise PkiError(f"{path}", found="the certificate of this trusted CA is missing", remedy=remedy)
         signer = authorities.pop(trust.signer, Pair())
         return StoreContent(
             directory=self.directory,
@@ -249,12 +250,13 @@ class CertificateStore:
                 raise PkiError(f"{self.directory}: there already is a CA")
             self._write_ca(self.directory, authority)
 
-    def add_authority(self, name: str, authority: Authority) -> None:
+    def add_authority(self, name: str, authority: Authority, *, is_rotation: bool = False) -> None:
         """Write a new CA for etcd and trust it: in addition to the signing CA, or alone if there is none yet.
 
         Args:
             name: the name of the CA's folder, in lower-case letters, digits and dashes.
             authority: the CA.
+            is_rotation: whether the signing CA is in use, even if the folder has no certificate of it.
 
         Raises:
             PkiError: the name is already used, a rotation is in progress, or the CA cannot be written.
@@ -262,10 +264,11 @@ class CertificateStore:
         folder = self._authorities / name
         with private_files.lock_for_writing(self.directory, self._members, self._authorities, folder):
             stored = self.read()
-            if (folder / CA_CERTIFICATES[0]).exists() or stored.trust.phase != "settled":
+            is_rotating = stored.trust.phase != "settled" and not stored.lacks_newest_key
+            if (folder / CA_CERTIFICATES[0]).exists() or is_rotating:
                 raise PkiError(f"{folder}", found="this CA already exists, or a CA rotation is in progress")
             self._write_ca(folder, authority)
-            in_use = stored.client.certificate is not None or stored.leaves
+            in_use = is_rotation or stored.client.certificate is not None or stored.leaves
             self._write_trust(stored.trust.adding(name) if in_use else Trust(name, (name,)))
 
     def switch_signer(self, *, now: datetime) -> None:

@@ -9,8 +9,10 @@ from nornir_etcd.apply.actions.work import StepWork, carries_out
 from nornir_etcd.apply.certificates import expired_ca, issue, shared
 from nornir_etcd.apply.certificates.place import place_files
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.certificates.lost_key import LostKey
 from nornir_etcd.plan.certificates.sharing import Sharing
 from nornir_etcd.plan.desired import Renewal
+from nornir_etcd.signers.replacement import replace_cas
 from nornir_etcd.signers.store import store_of
 
 _creates_first_ca = partial(
@@ -40,7 +42,20 @@ def _make_etcd_ca(work: StepWork) -> None:
 )
 def _add_ca(work: StepWork) -> None:
     """Begin a CA rotation: also trust a new CA, which belongs to etcd alone."""
-    issue.make_etcd_ca(work.cluster)
+    issue.make_etcd_ca(work.cluster, is_rotation=True)
+
+
+@carries_out(
+    Action.FETCH_CAS,
+    needs="the controller lacks the CAs that the hosts trust, and you have confirmed that no copy has their keys",
+    proof="the CAs are read again when the next steps are planned",
+    undo="move the files back from the folder former-TIME in the controller's folder, if there is one",
+)
+def _fetch_cas(work: StepWork) -> None:
+    """Put the certificates of the hosts' CAs into the controller's folder, so that a rotation can begin from them."""
+    store = store_of(work.cluster)
+    note = replace_cas(store.directory, store.ca_files(work.desired.get(LostKey).cas))
+    work.outcome.notes = (note,) if note else ()
 
 
 @carries_out(

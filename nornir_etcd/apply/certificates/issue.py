@@ -57,7 +57,7 @@ def make_client_certificate(cluster: Cluster) -> None:
     store.write_client(_sign(cluster, request))
 
 
-def make_etcd_ca(cluster: Cluster) -> None:
+def make_etcd_ca(cluster: Cluster, *, is_rotation: bool = False) -> None:
     """Create a CA for etcd alone: the first CA of a cluster without certificates, or the new CA of a rotation.
 
     Raises:
@@ -73,7 +73,7 @@ def make_etcd_ca(cluster: Cluster) -> None:
         ca = make_intermediate(issuer, common_name, days=days, now=_now(), key_type=settings.etcd_key_type)
     else:
         ca = make_authority(common_name, days=days, now=_now(), key_type=settings.etcd_key_type)
-    store.add_authority(name, ca)
+    store.add_authority(name, ca, is_rotation=is_rotation)
 
 
 def issue_apiserver(

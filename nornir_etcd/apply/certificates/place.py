@@ -89,7 +89,7 @@ def _certificate_files(task: Task, member: MemberState, store: StoreContent) -> 
     now = datetime.now(tz=UTC)
     issuers = b"".join(store.split_ca(name)[1] for name in store.trust.trusted)
     request = leaf_request(member)
-    if problems := certificate_faults(
+    problems = certificate_faults(
         certificate,
         key,
         trusted_pem=trusted,
@@ -97,7 +97,10 @@ def _certificate_files(task: Task, member: MemberState, store: StoreContent) -> 
         now=now,
         issuers_pem=issuers,
         needs_root=not store.is_borrowed,
-    ):
+    )
+    # If the CA's key is lost, the certificate that the member already serves stays until the new CA can replace it.
+    must_stay = store.awaits_new_ca and certificate == member.host.texts.get(paths.certificate, "").encode()
+    if problems and not (must_stay and member.status is not None):
         command = "`nornir-etcd certs renew`" if _has_expired(certificate, now) else "`nornir-etcd certs`"
         if is_installed:  # The plan has not seen the fault, because the host cannot check its own key.
             command = f"`nornir-etcd certs renew --force --hosts {member.name}`"

@@ -233,7 +233,8 @@ def _check_outdated(check: Check) -> Iterator[Finding]:
     Cause: The CA was rotated or replaced from another copy, or the inventory names the hosts of another cluster.
 
     Remedy: With `etcd_shared_ca_dir`, run `git pull` and `nornir-etcd certs`. Otherwise fetch the folder of the
-    certificates from that other copy.
+    certificates from that other copy, or from a backup. If the key is lost, run
+    `nornir-etcd certs rotate-ca --accept-new-ca`.
     """
     if outdated := check.facts.outdated:
         yield check.warning(outdated.problem, outdated.remedy)

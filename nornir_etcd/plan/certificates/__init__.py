@@ -7,5 +7,5 @@ For example, node2's certificate is about to expire. The first step issues a new
 the second copies it to node2. If the run stops in between, the next run finds that the files differ and only copies.
 
 Begin with `issue.plan_certificates`. It passes clusters that another tool built to `existing`, which uses `copies`.
-`ca_rotation` replaces the CA.
+`ca_rotation` replaces the CA, and `lost_key` begins that without the former key.
 """

@@ -40,7 +40,6 @@ from nornir_etcd.plan.apiserver.certificates import ApiServers, plan_apiserver_r
 from nornir_etcd.plan.certificates.choice import describe_next_ca
 from nornir_etcd.plan.certificates.installed import how_to_get_ca
 from nornir_etcd.plan.clients import client_notes
-from nornir_etcd.plan.data.backup import backup_sender
 from nornir_etcd.plan.quorum import HEALTHY_FIRST, runtime_refusal
 from nornir_etcd.plan.step import Plan, Step
 
@@ -63,11 +62,13 @@ class RotationOptions(NamedTuple):
         clients_trust_new: all clients trust the new CA.
         clients_use_new: all clients have certificates from the new CA.
         force: replace even a new CA.
+        accept_new_ca: the key of the present CA is lost, and not merely missing from this copy of the workspace.
     """
 
     clients_trust_new: bool = False
     clients_use_new: bool = False
     force: bool = False
+    accept_new_ca: bool = False
 
     @property
     def is_confirmed(self) -> bool:
@@ -96,8 +97,8 @@ def rotation_refusals(desired: DesiredState, state: ClusterState, store: StoreCo
         why = f"another tool built this cluster (etcd_preset is '{settings.etcd_preset}'), so its CA is not rotated"
         yield Refusal("rotation.foreign", state.name, why, remedy=f"follow {MANUAL_ROTATION_URL}")
         return
-    if store.is_borrowed:
-        why = f"{store.directory} does not have the CAs and their keys"
+    if store.lacks_newest_key and not desired.get(RotationOptions).accept_new_ca:
+        why = f"{store.directory} does not have the key of etcd's CA"
         yield Refusal("ca.missing", state.name, why, remedy=how_to_get_ca(settings))
         return
     if settings.etcd_ca == "cluster":
@@ -161,7 +162,9 @@ def incomplete_phase_refusals(state: ClusterState) -> list[Refusal]:
     ]
 
 
-def next_phase(desired: DesiredState, state: ClusterState, store: StoreContent, clients: ApiServers) -> Plan:
+def next_phase(
+    desired: DesiredState, state: ClusterState, store: StoreContent, clients: ApiServers, sender: str
+) -> Plan:
     """Return the step that begins the next phase, or a note if there is none or clients are not ready for it.
 
     Args:
@@ -169,11 +172,12 @@ def next_phase(desired: DesiredState, state: ClusterState, store: StoreContent, 
         state: a state in which the current phase is complete.
         store: the CAs and certificates in the controller's folder.
         clients: the API servers on the hosts; they must have everything for the current phase.
+        sender: the host whose member sends its database for a backup.
     """
     if refusals := incomplete_phase_refusals(state):
         return Plan(refusals=tuple(refusals))
     if store.trust.phase == "settled" and desired.find(RotationSeen) is not None:
-        return _last_step(desired, state, store, clients)
+        return _last_step(state, store, clients, sender)
     if store.trust.phase == "settled" and (reason := _reason_not_to_begin(desired, store)):
         return Plan(notes=(*clients.unready, reason))
     if pause := _pause(desired, store):
@@ -182,6 +186,7 @@ def next_phase(desired: DesiredState, state: ClusterState, store: StoreContent, 
         )
     new_ca = describe_next_ca(state.members[0].settings, store)
     signer = _signing_ca(store).subject
+    formers = ", ".join(store.trust.trusted[:-1])
     action, reason, next_steps_note = {
         "settled": (
             Action.ADD_CA,
@@ -195,19 +200,19 @@ def next_phase(desired: DesiredState, state: ClusterState, store: StoreContent, 
         ),
         "new-leaves": (
             Action.RETIRE_CA,
-            f"phase 3 of 3: only '{signer}' is trusted; the files of the former CA ({store.trust.trusted[0]}) stay",
+            f"phase 3 of 3: only '{signer}' is trusted; the files of the former CA ({formers}) stay",
             "next, every host gets only the new CA and the members restart in turn",
         ),
     }[store.trust.phase]
     return Plan(waves=((Step("", action, reason),),), notes=(next_steps_note,), again=True)
 
 
-def _last_step(desired: DesiredState, state: ClusterState, store: StoreContent, clients: ApiServers) -> Plan:
+def _last_step(state: ClusterState, store: StoreContent, clients: ApiServers, sender: str) -> Plan:
     """Plan the backup that ends a rotation. Without it, the new CA's key would be lost with this machine."""
     notes = (*clients.unready, f"the rotation is complete: only '{_signing_ca(store).subject}' is trusted")
     if declined := _declined_backup_note(state):
         return Plan(notes=(*notes, declined))
-    step = Step(backup_sender(state, desired.scope), Action.SAVE_BACKUP, "so that a backup has the new CA's key")
+    step = Step(sender, Action.SAVE_BACKUP, "so that a backup has the new CA's key")
     return Plan(((step,),), notes=notes)
 
 
@@ -248,8 +253,8 @@ def _pause(desired: DesiredState, store: StoreContent) -> str:
 
 def _is_below_former_ca(store: StoreContent) -> bool:
     """Whether the former CA has signed the new one. Clients then accept the new certificates without any change."""
-    former, new = (store.split_ca(name)[0] for name in store.trust.trusted)
-    return bool(trust_anchors(new, former))
+    *formers, new = (store.split_ca(name)[0] for name in store.trust.trusted)
+    return all(trust_anchors(new, former) for former in formers)
 
 
 def _reason_not_to_begin(desired: DesiredState, store: StoreContent) -> str:

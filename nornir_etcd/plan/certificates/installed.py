@@ -23,9 +23,11 @@ from nornir_etcd.pki.certificate import describe, only_certificates, subject_of
 from nornir_etcd.pki.expired_ca import cas_in, newest_version
 from nornir_etcd.pki.flaws import Needs
 from nornir_etcd.pki.store_content import Pair, StoreContent
-from nornir_etcd.pki.trust import CLUSTER, MAX_TRUSTED, OWN_CA_NAME, Trust, creation_order
+from nornir_etcd.pki.trust import CLUSTER, OWN_CA_NAME, Trust, creation_order
 from nornir_etcd.plan.certificates.judgement import is_missing, judge, signing_ca
 from nornir_etcd.settings import Settings
+
+MOVE_ASIDE = "for work that needs no new certificate, move the folder aside"
 
 
 def with_installed(store: StoreContent, members: Sequence[MemberState], now: datetime) -> StoreContent:
@@ -75,8 +77,7 @@ def outdated_refusal(store: StoreContent, cluster: str, settings: Settings) -> R
     if not store.outdated:
         return None
     problem = f"the CAs in {store.directory} are behind the hosts': {store.outdated}"
-    remedy = f"{how_to_get_ca(settings)}; for work that needs no new certificate, move the folder aside"
-    return Refusal("ca.outdated", cluster, problem, remedy=remedy)
+    return Refusal("ca.outdated", cluster, problem, remedy=f"{how_to_get_ca(settings)}; {MOVE_ASIDE}")
 
 
 def _stays(member: MemberState, path: str, own: Pair, now: datetime) -> bool:
@@ -146,12 +147,7 @@ def _with_cas_of(members: Sequence[MemberState], store: StoreContent) -> StoreCo
     """Return the content with the CAs that most of these hosts trust, and without the folder's own certificates."""
     files = [only_certificates(_ca_file(member)) for member in members]
     file = max(files, key=lambda pem: (files.count(pem), len(pem)))
-    cas: dict[str, bytes] = {}
-    for ca in cas_in([file]):
-        name = _own_name(ca) or CLUSTER
-        cas[name] = cas.get(name, b"") + ca.public_bytes(Encoding.PEM)
-    if len(cas) > MAX_TRUSTED:
-        cas = {CLUSTER: file}
+    cas = _by_name(file)
     trusted = tuple(cas)
     signing = [name for name in trusted if any(_has_signed(cas[name], member) for member in members)]
     trust = Trust((signing or trusted[:1])[-1], trusted)
@@ -160,6 +156,45 @@ def _with_cas_of(members: Sequence[MemberState], store: StoreContent) -> StoreCo
     return StoreContent(
         store.directory, signer, {}, Pair(), trust=trust, other_authorities=authorities, is_borrowed=True
     )
+
+
+def _by_name(file: bytes) -> dict[str, bytes]:
+    """Return the CAs in a host's file by their names in the controller's folder."""
+    cas: dict[str, bytes] = {}
+    for ca in cas_in([file]):
+        name = _own_name(ca) or CLUSTER
+        cas[name] = cas.get(name, b"") + ca.public_bytes(Encoding.PEM)
+    return cas
+
+
+def hosts_cas_with_keys(
+    borrowed: StoreContent, members: Sequence[MemberState], at_hand: Sequence[StoreContent]
+) -> StoreContent:
+    """Return a folder that agrees with the hosts: their CAs, with the keys that are still at hand.
+
+    Args:
+        borrowed: the result of `with_installed`, with the CAs that most hosts trust.
+        members: the members.
+        at_hand: the outdated CAs of the controller's folder and of a team's shared file.
+    """
+    files = [_by_name(_ca_file(member)) for member in members]
+    # A CA that only some hosts trust must be known too, or the folder would seem to be behind them.
+    cas = {name: Pair(pem) for file in files for name, pem in file.items()} | borrowed.authorities
+    general = (member.host.texts.get(member.paths.ca, "").encode() for member in members)
+    in_use = cas_in([*borrowed.known, *general])
+    entries = [(source, name) for source in at_hand for name in source.authorities]
+    for store, name in entries:
+        pair = store.authorities[name]
+        is_in_use = any(ca in in_use for ca in cas_in([pair.certificate or b""])[:1])
+        is_trusted = name in borrowed.authorities
+        changes_trust = is_trusted and store.split_ca(name)[0] != borrowed.split_ca(name)[0]
+        if pair.key and is_in_use and not changes_trust:
+            cas[name] = pair
+    trust = borrowed.trust
+    if trust.phase == "new-leaves" and any(file.keys() == {trust.signer} for file in files):
+        trust = trust.retired()
+    signer = cas.pop(trust.signer)
+    return StoreContent(borrowed.directory, signer, {}, Pair(), trust=trust, other_authorities=cas)
 
 
 def _issuer(ca: bytes, members: Sequence[MemberState]) -> bytes:

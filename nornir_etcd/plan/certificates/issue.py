@@ -120,10 +120,14 @@ def plan_certificates(  # noqa: PLR0913 - the state, and what else the plan does
         renewal = Renewal(within=0)
     signer = _Signer(None, desired.now, renewal) if new_cas.steps else _Signer.of(store, desired.now, renewal)
     has_own_ca = store.trust.signer != CLUSTER or any(step.action is Action.MAKE_ETCD_CA for step in new_cas.steps)
+    waits = store.awaits_new_ca and not required  # The rotation's next phase issues all certificates.
     reason = signer.renewal_reason(state.members[0], store.client, controller_request(state.cluster))
-    if reason and not _borrows_client(state, store):
+    if reason and not waits and not _borrows_client(state, store):
         issue.append(Step("", Action.ISSUE_CLIENT, f"the controller's client certificate: {reason}"))
     for member in state.on(desired.scope):
+        if waits and member.name in store.leaves:
+            place += _copy_steps(member, store, new=False, first_start=member.name in bootstrap)
+            continue
         if reason := signer.renewal_reason(member, store.leaves.get(member.name), leaf_request(member)):
             issue.append(Step(member.name, Action.ISSUE_CERTIFICATE, f"its certificate: {reason}"))
         place += _copy_steps(member, store, new=bool(reason), first_start=member.name in bootstrap)

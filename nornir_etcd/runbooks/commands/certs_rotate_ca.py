@@ -1,7 +1,10 @@
 """Describes `certs rotate-ca` to the engine."""
 
+from functools import partial
+
 from nornir_etcd.checks.certificates import authorities, served
 from nornir_etcd.engine.command import Command
+from nornir_etcd.engine.key_advice import read_key_sources
 from nornir_etcd.engine.preflight import Preflight, check_ready_to_start
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.model.unfinished import SHORT_STOPS
@@ -10,28 +13,32 @@ from nornir_etcd.plan import guards
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
 from nornir_etcd.plan.apiserver.planner import KubeadmConfig
 from nornir_etcd.plan.certificates.ca_rotation import RotationOptions, RotationSeen, is_rotating, with_backup_note
-from nornir_etcd.plan.certificates.sharing import with_export
+from nornir_etcd.plan.certificates.lost_key import find_lost_key
+from nornir_etcd.plan.certificates.sharing import Sharing, import_first, with_export
 from nornir_etcd.plan.data.backup import with_backup_first
+from nornir_etcd.plan.key_sources import ways_to_fetch
 from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.renewal import plan_rotation
 from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged
 from nornir_etcd.runbooks.commands.rotation_backup import conclude_backup, is_backup_due
 from nornir_etcd.runbooks.commands.shared_cas import read_shared_cas
+from nornir_etcd.signers.store import store_of
 
 
 def certs_rotate_ca_command(rotation: RotationOptions) -> Command:
     """Return the `Command` that describes `certs rotate-ca` with these arguments."""
     return Command(
         inputs=(rotation, EndpointOptions(), KubeadmConfig(), Removal()),
-        reads=(read_backups_if_unmanaged, remember_rotation, read_clients_if_rotating, read_shared_cas),
+        reads=(read_backups_if_unmanaged, remember_rotation, read_clients_if_rotating, read_shared_cas, read_lost_key),
         plans=Planner(
             continues={*SHORT_STOPS, "rotation"},
             independent_of={"apiservers"},
             refuses=(guards.uneditable_settings, *guards.UNCLEAR_CLUSTER),
-            decides=plan_rotation,
+            decides=partial(import_first, plan_rotation) if rotation.accept_new_ca else plan_rotation,
             completes=(guards.with_other_tool_notes, with_backup_first, with_export, with_backup_note),
-            rounds=12,  # Each of the three phases changes certificates, members and API servers.
+            changes_cluster=not rotation.accept_new_ca,  # An outdated copy then takes the hosts' CAs.
+            rounds=14,  # Each of the three phases changes certificates, members and API servers.
         ),
         preflight=Preflight(checks=(check_ready_to_start,)),
         checks=(served.check, authorities.check),
@@ -44,6 +51,16 @@ def read_clients_if_rotating(situation: Situation) -> Situation:
     if situation.content.trust.phase == "settled" or situation.desired.get(RotationOptions).is_confirmed:
         return situation
     return situation.with_inputs(observe_clients(situation.nr, situation.state))
+
+
+def read_lost_key(situation: Situation) -> Situation:
+    """Add `LostKey` to the inputs if the CA's key is missing, and the operator has accepted a new CA."""
+    desired = situation.desired
+    if not situation.content.lacks_newest_key or not desired.get(RotationOptions).accept_new_ca:
+        return situation
+    stored = store_of(situation.cluster).read()
+    ways = ways_to_fetch(read_key_sources(situation), situation.cluster.members[0].settings)
+    return situation.with_inputs(find_lost_key(situation.state, situation.content, stored, desired.find(Sharing), ways))
 
 
 def remember_rotation(situation: Situation) -> Situation:

@@ -42,7 +42,6 @@ def test_what_is_written_is_read_again(first: str, second: str) -> None:
         b'{"signer": "a", "trusted": []}',
         b'{"signer": "a", "trusted": ["b"]}',
         b'{"signer": "a", "trusted": ["a", "a"]}',
-        b'{"signer": "a", "trusted": ["a", "b", "c"]}',
         b'{"signer": "../a", "trusted": ["../a"]}',
         b'{"signer": 1, "trusted": [1]}',
         b'{"signer": "a", "trusted": "a"}X',

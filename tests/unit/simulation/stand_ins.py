@@ -393,7 +393,7 @@ class StandIns:
         agreement = agreement_of(job.cluster, job.observation, name, self._digest(name), job.compared)
         content = read_private_content(job.task, job.cluster, job.hosts)
         cas = used_cas(cluster_state(job.cluster, job.observation))
-        return self.harness.save_backup(name, content=content, cas=cas, **agreement._asdict()), []
+        return self.harness.save_backup(name, content=content, cas=cas, lacks=content.lacks, **agreement._asdict()), []
 
     def _read_private_files(self, host, _config, member):
         self._require_host(host.name)

@@ -1,0 +1,99 @@
+"""Looks for the key of etcd's CA, if a refusal or a finding needs it and this copy of the workspace lacks it."""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+from nornir_etcd.checks.certificates.served import RENEW
+from nornir_etcd.engine.backup_ages import start_reading_backups
+from nornir_etcd.engine.situation import Situation
+from nornir_etcd.exceptions import NornirEtcdError
+from nornir_etcd.model.backup_keys import has_ca_key
+from nornir_etcd.model.backup_manifest import Ca
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.lineage import NewestBackups
+from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.pki.shared_cas import load_shared_file
+from nornir_etcd.plan.certificates.installed import MOVE_ASIDE
+from nornir_etcd.plan.data.saved_cas import names_by_key
+from nornir_etcd.plan.key_sources import (
+    KeySources,
+    ca_without_key,
+    key_on_hosts,
+    key_remedy,
+    new_ca_advice,
+)
+from nornir_etcd.report.model import Finding
+from nornir_etcd.signers.store import shared_path, store_of
+from nornir_etcd.util import textfile
+
+_REFUSALS = {"ca.missing", "ca.no_key", "ca.cannot_sign", "ca.outdated"}
+_CONTINUE = "run `nornir-etcd certs rotate-ca`, which continues to the new CA"
+
+
+def read_key_sources(situation: Situation) -> KeySources:
+    """Return the places that have the key which the controller lacks. Nothing is decrypted for that."""
+    ca = ca_without_key(situation.state, situation.content)
+    if ca is None:
+        return KeySources()
+    cluster = situation.cluster
+    stored = store_of(cluster).read()
+    name = names_by_key(stored).get(ca.key_id)
+    backups = situation.backups or start_reading_backups(cluster, situation.run.stores)()
+    manifests = backups.with_keys if isinstance(backups, NewestBackups) else None
+    return KeySources(
+        ca,
+        is_in_folder=name is not None and stored.authorities[name].key is not None,
+        shared=_shared_file_with_key(cluster, ca),
+        on_host=key_on_hosts(ca, situation.state),
+        backup=next((manifest for manifest in manifests or () if has_ca_key(manifest, ca)), None),
+        has_read_backups=manifests is not None,
+    )
+
+
+def _shared_file_with_key(cluster: Cluster, ca: Ca) -> Path | None:
+    if path := shared_path(cluster):
+        with suppress(NornirEtcdError):  # The commands that need the file report that it is damaged.
+            file = load_shared_file(textfile.read(path), path)
+            if names_by_key(file.content(path)).get(ca.key_id) in file.with_keys:
+                return path
+    return None
+
+
+def _remedy(situation: Situation) -> str:
+    """Return how the controller can sign again; empty if it has the key, or the usual advice holds."""
+    state = situation.state
+    if situation.content.awaits_new_ca:
+        return _CONTINUE
+    sources = read_key_sources(situation)
+    # In another tool's cluster, that tool renews the certificates with the key on the hosts.
+    may_be_on_host = sources.on_host or any(member.host.error for member in state.members)
+    if sources.ca is None or (not state.cluster.managed and may_be_on_host):
+        return ""
+    remedy = key_remedy(sources, state)
+    return f"{remedy}; {MOVE_ASIDE}" if situation.content.outdated else remedy
+
+
+def refusal_with_key_advice(refusal: Refusal, situation: Situation) -> Refusal:
+    """Return a refusal for a missing key with the places that have the key, and the way to a new CA."""
+    return replace(refusal, remedy=_remedy(situation) or refusal.remedy) if refusal.code in _REFUSALS else refusal
+
+
+def findings_with_key_advice(findings: Sequence[Finding], situation: Situation) -> list[Finding]:
+    """Return the findings with that same advice, if their own cannot be followed without the key."""
+    remedy = _remedy(situation) if any(map(_needs_key, findings)) else ""
+    if not remedy:
+        return list(findings)
+
+    def advised(finding: Finding) -> Finding:
+        text = f"this copy of the workspace cannot sign: {remedy}"
+        if finding.code == "backup.keys" and not situation.content.awaits_new_ca:
+            text = "; ".join((finding.remedy, *new_ca_advice("only if the key is lost", situation.state)))
+        return finding.model_copy(update={"remedy": text})
+
+    return [advised(finding) if _needs_key(finding) else finding for finding in findings]
+
+
+def _needs_key(finding: Finding) -> bool:
+    return finding.remedy == RENEW or (bool(finding.remedy) and finding.code in {"ca.outdated", "backup.keys"})
