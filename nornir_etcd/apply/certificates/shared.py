@@ -14,7 +14,7 @@ from nornir_etcd.backups import encryption
 from nornir_etcd.backups.workspace_key import PUBLIC_KEYS
 from nornir_etcd.exceptions import BackupDamaged, PkiError
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.pki.shared_cas import SharedFile, load_shared_file
+from nornir_etcd.pki.shared_cas import RESTORE, SharedFile, load_shared_file
 from nornir_etcd.pki.store_content import Pair, StoreContent
 from nornir_etcd.plan.certificates.sharing import Sharing
 from nornir_etcd.signers.replacement import replace_cas
@@ -53,7 +53,8 @@ def _decrypt(nr: Nornir, cluster: Cluster, file: SharedFile, path: Path) -> Mayb
         encryption.decrypt([base64.b64decode(file.keys)], plain, identities)
         return TypeAdapter(dict[str, bytes]).validate_json(plain.getvalue())
     except BackupDamaged, ValueError:  # The error may quote a key.
-        raise PkiError(str(path), found="its keys are damaged", remedy="restore it from Git") from None
+        cause = "it is not an age message with the CAs' keys"
+        raise PkiError(f"{path}: field keys", found=cause, remedy=RESTORE) from None
 
 
 def export_cas(cluster: Cluster, sharing: Sharing) -> None:

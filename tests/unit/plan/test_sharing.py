@@ -9,6 +9,8 @@ from nornir_etcd.pki.shared_cas import SharedFile, load_shared_file
 from nornir_etcd.plan.certificates.installed import with_installed
 from nornir_etcd.plan.certificates.sharing import Sharing
 from nornir_etcd.unknown import Unknown
+from nornir_etcd.util import textfile
+from tests.mentions import Mentions
 from tests.unit.builders import NOW, authority, deployed, empty_store, more_authorities
 from tests.unit.commands import CERTS
 
@@ -56,17 +58,33 @@ def test_a_copy_that_cannot_decrypt_newer_cas_does_not_overwrite_them():
 
 
 @pytest.mark.parametrize(
-    "change",
+    ("change", "place", "cause"),
     [
-        lambda text: f"<<<<<<< HEAD\n{text}",
-        lambda text: text.replace('"format":1', '"format":2'),
-        lambda text: text.replace('"cluster":', '"../../x":'),
-        lambda text: text.replace('"signer":"cluster"', '"signer":"other"'),
-        lambda text: text.replace("BEGIN", "BEGUN"),
+        (lambda text: text.replace(' "signer"', '<<<<<<< HEAD\n "signer"'), "line 3", "conflict markers"),
+        (lambda text: text.replace(' "signer"', ' "keys": "",\n "signer"'), "field keys", "twice"),
+        (lambda text: text[: text.index("BEGIN")], "line 8", "cut off"),
+        (lambda text: text[: text.index(' "trusted"')], "line", "cut off"),
+        (lambda text: text.replace('"format": 1,', '"format": 1'), "line 3", "not JSON"),
+        (lambda _: "\n", "ca/example.json", "empty"),
+        (lambda _: "[]", "line 1", "not a JSON object"),
+        (lambda _: "[" * 100_000, "line 1", "Git"),
+        (lambda text: text.replace('"format": 1', '"format": 2'), "field format", "update"),
+        (lambda text: text.replace('"with_keys"', '"withkeys"'), "field with_keys", "missing"),
+        (lambda text: text.replace('"keys": ""', '"keys": 7'), "field keys", "string"),
+        (lambda text: text.replace('"keys": ""', '"keys": "a!b"'), "field keys", "Base64"),
+        (lambda text: text.replace('"cluster":', '"../../x":'), "field certificates", "name"),
+        (lambda text: text.replace('"cluster":', '"other":'), "field trusted", "not among the certificates"),
+        (lambda text: text.replace('"signer": "cluster"', '"signer": "other"'), "field signer", "trusted"),
+        (lambda text: text.replace("BEGIN", "BEGUN"), "field certificates.cluster", "PEM"),
     ],
 )
-def test_a_damaged_file_is_named(change):
-    text = shared().model_dump_json()
-    assert load_shared_file(text, PATH) == shared()
-    with pytest.raises(PkiError, match=r"ca/example\.json.*restore it from Git"):
-        load_shared_file(change(text), PATH)
+def test_a_damaged_file_is_named_with_the_place_and_the_cause(change, place, cause):
+    with pytest.raises(PkiError) as caught:
+        load_shared_file(change(shared().model_dump_json(indent=1)), PATH)
+    assert str(caught.value) == Mentions("ca/example.json", place, cause, lines=1)
+
+
+def test_a_file_that_windows_has_saved_is_read(tmp_path):
+    path = tmp_path / "example.json"
+    path.write_text(shared().model_dump_json(indent=1), encoding="utf-8-sig", newline="\r\n")
+    assert load_shared_file(textfile.read(path), path) == shared()
