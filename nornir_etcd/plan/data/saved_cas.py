@@ -161,7 +161,7 @@ def _newer(saved: Trust, used: Sequence[str]) -> Trust:
     """Return a backup's trust, unless a rotation had come further when the CAs with these names were in use."""
     if not used:
         return saved
-    candidates = (saved, Trust(used[0], tuple(sorted(used[:2], key=creation_order))))
+    candidates = (saved, Trust(used[0], tuple(sorted(used, key=creation_order))))
     return max(
         candidates,
         key=lambda trust: (creation_order(trust.trusted[-1]), creation_order(trust.signer), -len(trust.trusted)),
