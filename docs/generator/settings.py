@@ -119,14 +119,15 @@ SSH: Final = """
 
 nornir-etcd logs in like `ssh -p PORT -l USERNAME HOSTNAME`, with the `hostname`, `port`, `username` and `password` of
 the Nornir host. `connection_options.netmiko` can override these four. Its `extras` take the options of netmiko, and are
-merged from host, groups and defaults. These are the usual ones:
+merged from host, groups and defaults. As in Nornir, `secret` and `password` only count in the nearest of these that has
+`extras`. These are the usual options:
 """
 SSH_OPTIONS: Final = {
     "use_keys": "Log in with `key_file`.",
     "key_file": "The private key.",
     "passphrase": "The passphrase of that key.",
     "allow_agent": "Use the keys of your SSH agent.",
-    "secret": "The sudo password. It takes precedence over `etcd_sudo_password_env`.",
+    "secret": "The sudo password, unless you pass `-K` or set `etcd_sudo_password_env`.",
     "ssh_config_file": "The ssh config to use instead of `~/.ssh/config`, for example for jump hosts.",
     "ssh_strict": "Refuse hosts whose key is unknown. This is on unless you set `false`.",
     "alt_host_keys": "Set it to `true` together with `alt_key_file`.",

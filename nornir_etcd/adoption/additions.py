@@ -1,6 +1,5 @@
 """Adds members that have joined a cluster by other means to its existing workspace. Files are only appended to."""
 
-import os
 import socket
 from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
@@ -32,7 +31,6 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.plan.unlisted import is_joining, unlisted_remedy
 from nornir_etcd.ssh.known_hosts import USER_KNOWN_HOSTS
 from nornir_etcd.ssh.options import OPTIONS_NAME, look_up_destination, merged_options
-from nornir_etcd.ssh.sudo import SUDO_ENV_SETTING
 from nornir_etcd.util import textfile, yaml_document, yaml_writer
 
 PER_HOST_VARIABLES = {"etcd_address", "etcd_extra_sans", "etcd_member", "etcd_name"}
@@ -208,8 +206,6 @@ def _reusable_connection(host: Host) -> Connection:
     options = merged_options(host)
     extras = dict(options.extras or {})
     proxy = ""
-    if variable := host.get(SUDO_ENV_SETTING):
-        extras.setdefault("secret", os.environ.get(variable, ""))
     # The name is an alias in the ssh config, which has no entry for a new host yet.
     if options.hostname != host.hostname:
         config = extras.pop("ssh_config_file", None)

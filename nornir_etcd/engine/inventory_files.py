@@ -15,6 +15,7 @@ from pydantic_core import ErrorDetails
 from nornir_etcd.engine.groups import group_problem
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.settings.problems import shown_name
+from nornir_etcd.ssh.passwords import INVENTORY_FILES
 from nornir_etcd.util import textfile, yaml_document
 
 
@@ -57,8 +58,6 @@ class _Files(BaseModel):
     defaults_file: _Defaults
 
 
-FILES = {"host_file": "hosts.yaml", "group_file": "groups.yaml", "defaults_file": "defaults.yaml"}
-"""SimpleInventory's options, with the default path of each file."""
 EXPECTED = {
     "dict_type": "a mapping",
     "model_type": "a mapping",
@@ -93,7 +92,7 @@ def check_files(options: Mapping[str, Any], folder: Path, warn: Callable[[str], 
     Raises:
         InventoryError: with every problem in them.
     """
-    paths = {option: folder / Path(options.get(option, default)).expanduser() for option, default in FILES.items()}
+    paths = {name: folder / Path(options.get(name, default)).expanduser() for name, default in INVENTORY_FILES.items()}
     encoding = options.get("encoding", "utf-8")
     content: dict[str, object] = {option: {} for option in paths}
     problems: list[str] = []

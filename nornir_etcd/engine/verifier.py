@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from nornir.core import Nornir
+from nornir.core.inventory import Defaults, Host
 
 from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.exceptions import InventoryError
@@ -23,7 +24,8 @@ _NO_INVENTORY = (
 """Files that Ansible ignores in a folder (INVENTORY_IGNORE_EXTS), and Kubespray's folder for passwords and keys."""
 VARIABLES = ("group_vars", "host_vars")
 """Folders beside an Ansible inventory that belong to it."""
-SECRET_OPTIONS = ("password", "secret", "passphrase")
+_SECRET_OPTION = r"(password|secret|passphrase|auth_secondary)$"  # noqa: S105 - names of options
+"""The extras with a password, in the connection plugins for netmiko, NAPALM and scrapli."""
 SESSION_FILES = ("alt_key_file", "ssh_config_file")
 
 
@@ -56,15 +58,27 @@ def read_verifier_files(config: Path, nr: Nornir) -> tuple[dict[Path, bytes], li
 def _files_with_passwords(nr: Nornir, copied: set[Path]) -> list[Path]:
     """Return the inventory's files that have the password of a login, of sudo or of a key in plain text.
 
-    These would give the user of the copy root on the hosts. A password from a vault or the environment is in no file.
+    These would give the user of the copy root on the hosts, or on the inventory's other devices. A password counts even
+    if no host inherits it. One from a vault or the environment is in no file.
     """
-    logins = [merged_options(host) for host in nr.inventory.hosts.values()]
-    values = {login.password for login in logins}
-    values |= {(login.extras or {}).get(name) for login in logins for name in SECRET_OPTIONS}
+    inventory = nr.inventory
+    levels: list[Host | Defaults] = [*inventory.hosts.values(), *inventory.groups.values(), inventory.defaults]
+    logins = [options for level in levels for options in level.connection_options.values()]
+    values = [level.password for level in levels] + [login.password for login in logins]
+    values += [value for login in logins for value in _secret_values(login.extras)]
     # A file has quotes and backslashes in escaped form, so the longest part without them is searched.
     passwords = [max(re.split(r"""['"\\]""", str(value)), key=len).encode() for value in values if value]
     files = {path for source in _inventory_paths(nr) for path in _files(source)} & copied
     return sorted(path for path in files if any(map(_read_file(path).__contains__, passwords)))
+
+
+def _secret_values(extras: object) -> Iterator[object]:
+    """Yield the passwords in a connection's extras. NAPALM has them one level deeper, in `optional_args`."""
+    for name, value in extras.items() if isinstance(extras, Mapping) else ():
+        if isinstance(value, Mapping):
+            yield from _secret_values(value)
+        elif isinstance(value, str | int) and not isinstance(value, bool) and re.search(_SECRET_OPTION, str(name)):
+            yield value
 
 
 def _read_file(path: Path) -> bytes:

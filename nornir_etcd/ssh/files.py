@@ -13,6 +13,7 @@ from nornir_etcd.exceptions import AuthenticationFailed, InventoryError
 from nornir_etcd.ssh.known_hosts import USER_KNOWN_HOSTS, read_known_hosts
 from nornir_etcd.ssh.login_key import load_login_key
 from nornir_etcd.ssh.options import look_up_destination, merged_options
+from nornir_etcd.ssh.passwords import LOGIN_PASSWORD, withheld_remedy
 from nornir_etcd.util import textfile
 
 
@@ -25,17 +26,20 @@ def session_file_checks(host: Host, config: Config) -> Iterator[tuple[Any, ...]]
     options = merged_options(host)
     extras = {"password": options.password, "ssh_config_file": config.ssh.config_file} | (options.extras or {})
     if path := extras.get("key_file"):
-        yield _key_problem, str(path), str(extras.get("passphrase") or extras["password"] or "")
+        passphrase = str(extras.get("passphrase") or extras["password"] or "")
+        yield _key_problem, str(path), passphrase, withheld_remedy(host, config, LOGIN_PASSWORD)
     yield _known_hosts_problem, str(extras.get("alt_key_file") or USER_KNOWN_HOSTS)
     if path := extras["ssh_config_file"]:
         yield _config_problem, str(path)
 
 
-def _key_problem(name: str, passphrase: str) -> str:
+def _key_problem(name: str, passphrase: str, withheld: str) -> str:
     path = Path(name).expanduser()
     try:
         load_login_key(str(path), passphrase or None)
     except AuthenticationFailed as error:
+        if withheld and path.is_file():  # Without a passphrase, the login's password opens the key.
+            error.remedy = f"{withheld}; otherwise {error.remedy}"
         return str(error).replace(str(path), name)
     return ""
 

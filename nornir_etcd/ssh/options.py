@@ -25,6 +25,7 @@ from nornir.core.inventory import ConnectionOptions, Defaults, Host
 
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.ssh.known_hosts import USER_KNOWN_HOSTS, HostKeyCheck
+from nornir_etcd.ssh.passwords import SENT_PASSWORDS, passwords_of
 from nornir_etcd.util.quantities import parse_seconds
 
 OPTIONS_NAME = "netmiko"
@@ -44,6 +45,8 @@ _BOOLEAN_WORDS = {"true": True, "yes": True, "on": True, "false": False, "no": F
 def merged_options(host: Host) -> ConnectionOptions:
     """Return the host's SSH options. The nearest value takes precedence: host, groups in Nornir's order, defaults.
 
+    The extras are merged key by key, except for the passwords that the host would be sent (see `passwords_of`).
+
     Args:
         host: a host of the inventory.
 
@@ -58,6 +61,7 @@ def merged_options(host: Host) -> ConnectionOptions:
         extras |= level_options.pop("extras") or {}
         options |= {name: value for name, value in level_options.items() if value is not None}
     options["hostname"] = options["hostname"] or host.name
+    extras = {name: value for name, value in extras.items() if name not in SENT_PASSWORDS} | passwords_of(host)
     return _convert_types(ConnectionOptions(**options, extras=extras))
 
 

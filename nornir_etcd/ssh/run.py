@@ -1,6 +1,5 @@
 """Runs scripts on a host: each on its own exec channel in the host's single SSH session."""
 
-import os
 import re
 import select
 import threading
@@ -19,6 +18,7 @@ from nornir_etcd.exceptions import CommandFailed, CommandTimeout, ConnectionLost
 from nornir_etcd.ssh import sudo
 from nornir_etcd.ssh.deadline import ProgressDeadline
 from nornir_etcd.ssh.options import merged_options
+from nornir_etcd.ssh.passwords import SUDO_PASSWORD, withheld_remedy
 from nornir_etcd.ssh.result import CompletedScript, add_host_to_errors, last_lines, script_error
 from nornir_etcd.ssh.session import connect
 from nornir_etcd.ssh.stdin import UnsentInput
@@ -213,13 +213,13 @@ def _prepare_run(
         return _Run(transport, sudo.LOGIN_USER_LAUNCHER, purpose, deadline)
     with session.launcher_lock:
         if session.launcher is None:
-            session.launcher = _find_launcher(host, transport)
+            session.launcher = _find_launcher(host, config, transport)
     if isinstance(session.launcher, RemoteError):
         raise session.launcher
     return _Run(transport, session.launcher, purpose, deadline)
 
 
-def _find_launcher(host: Host, transport: Transport) -> sudo.Launcher | RemoteError:
+def _find_launcher(host: Host, config: Config, transport: Transport) -> sudo.Launcher | RemoteError:
     """Find out how to run scripts as root on a host.
 
     A refusal is returned, not raised, so that the session can store it. A wrong password is then tried only once, and
@@ -229,7 +229,8 @@ def _find_launcher(host: Host, transport: Transport) -> sudo.Launcher | RemoteEr
     if user == "root":
         return sudo.LOGIN_USER_LAUNCHER
     variable = host.get(sudo.SUDO_ENV_SETTING)
-    password = (merged_options(host).extras or {}).get("secret") or (os.environ.get(variable) if variable else None)
+    password = (merged_options(host).extras or {}).get(SUDO_PASSWORD)
+    withheld = withheld_remedy(host, config, SUDO_PASSWORD)
     script = sudo.PASSWORD_PROBE_SCRIPT if password else sudo.PROBE_SCRIPT
     run = _Run(transport, sudo.LOGIN_USER_LAUNCHER, "look for sudo", _PROBE_SECONDS)
     try:
@@ -238,7 +239,7 @@ def _find_launcher(host: Host, transport: Transport) -> sudo.Launcher | RemoteEr
         error.remedy = _SLOW_SUDO_REMEDY
         return error
     try:
-        launcher = sudo.read_probe(user, answer.stdout, password, variable)
+        launcher = sudo.read_probe(user, answer.stdout, password, variable, withheld)
         return replace(launcher, seconds=answer.seconds) if isinstance(launcher, sudo.Launcher) else launcher
     except ValueError as cause:
         raise InventoryError(f"{host.name}: sudo's password: {cause}") from cause

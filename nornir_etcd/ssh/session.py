@@ -17,10 +17,11 @@ from nornir.core.plugins.connections import ConnectionPlugin
 from nornir_netmiko.connections import CONNECTION_NAME as NETMIKO
 from nornir_netmiko.connections import Netmiko
 
-from nornir_etcd.exceptions import InventoryError, RemoteError
+from nornir_etcd.exceptions import AuthenticationFailed, InventoryError, RemoteError
 from nornir_etcd.ssh.known_hosts import HostKeyCheck
 from nornir_etcd.ssh.netmiko_session import NetmikoSession
 from nornir_etcd.ssh.options import OPTIONS_NAME, build_host_key_check, merged_options, resolve_options
+from nornir_etcd.ssh.passwords import LOGIN_PASSWORD, withheld_remedy
 from nornir_etcd.ssh.result import add_host_to_errors
 from nornir_etcd.util.threads import in_this_context
 
@@ -102,8 +103,9 @@ def connect(host: Host, config: Config) -> NetmikoSession:
     It also becomes the host's connection `netmiko`, unless there already is one, so that nornir-netmiko's tasks use it.
 
     There are three differences from a session that nornir-netmiko opens. The extras of host, groups and defaults are
-    merged key by key (Nornir uses only the first layer's, so a host's `key_file` would drop a group's `ssh_strict`).
-    Host keys are checked unless `ssh_strict` is false. A shell is opened only when a task needs it.
+    merged key by key, except for passwords (Nornir uses only the first layer's, so a host's `key_file` would drop a
+    group's `ssh_strict`). Host keys are checked unless `ssh_strict` is false. A shell is opened only when a task needs
+    it.
 
     Threads that call this during a login share its session or its error, so that a wrong password is tried only once.
     A later call tries again.
@@ -171,7 +173,12 @@ def _reuse_or_open_session(host: Host, config: Config) -> NetmikoSession:
         host.close_connection(CONNECTION_NAME)
     opened = EtcdSsh()
     begun = cast("_BackgroundLogin | None", host.connections.pop(BEGUN_LOGIN, None))
-    opened.connection = begun.session.result() if begun else open_session(host.name, merged_options(host), config)
+    try:
+        opened.connection = begun.session.result() if begun else open_session(host.name, merged_options(host), config)
+    except AuthenticationFailed as error:
+        if withheld := withheld_remedy(host, config, LOGIN_PASSWORD):
+            error.remedy = f"{withheld}; otherwise {error.remedy}"
+        raise
     host.connections[CONNECTION_NAME] = cast("Any", opened)
     if host.connections.get(NETMIKO) in {None, plugin}:
         host.connections[NETMIKO] = cast("Any", opened)

@@ -65,12 +65,13 @@ printf '%s\\n' "$why"
 """`PROBE_SCRIPT`, followed by an attempt with the password. stdin has one line, so a wrong password is tried once."""
 
 _NEEDS_AUTHENTICATION = r"a password is required|interactive authentication is required"
+_LOCKED = r"is your account locked|account is locked|[Aa]ccount .*expired|validation failure|locked due to"
 # The patterns match sudo's messages in the C locale, and those of sudo-rs (src/common/error.rs, src/pam/error.rs). The
 # first match counts, because the message about a locked account also ends with "a password is required".
 _REFUSALS = (
     (r"must have a tty", "sudo requires a terminal", "set `Defaults:{user} !requiretty`"),
     (
-        r"is your account locked|account is locked|[Aa]ccount .*expired|validation failure|locked due to",
+        _LOCKED,
         "sudo reports that the account is locked or expired",
         "unlock or renew the account of {user} on the host",
     ),
@@ -116,7 +117,9 @@ def sudo_launcher(password: str | None, token: str) -> Launcher:
     return Launcher(command, f"{password}\n{token}\n".encode(), by_sudo=True)
 
 
-def read_probe(user: str, answer: bytes, password: str | None, variable: str | None) -> Launcher | RemoteError:
+def read_probe(
+    user: str, answer: bytes, password: str | None, variable: str | None, withheld: str = ""
+) -> Launcher | RemoteError:
     """Parse the sudo probe's output; return the launcher that runs scripts as root, or the error that prevents it.
 
     Args:
@@ -124,6 +127,7 @@ def read_probe(user: str, answer: bytes, password: str | None, variable: str | N
         answer: the probe's output.
         password: the password that the probe tried; None or empty if there was none.
         variable: the environment variable for the password, if one is configured.
+        withheld: the remedy if the inventory has a password that this host is not given.
 
     Raises:
         ValueError: the password contains a line break.
@@ -142,22 +146,28 @@ def read_probe(user: str, answer: bytes, password: str | None, variable: str | N
         return sudo_launcher(None if first_line == b"free" else password, secrets.token_hex(16))
     if separator and re.search(_NEEDS_AUTHENTICATION, without_password.decode(errors="replace")):
         return explain_sudo_refusal(user, with_password)  # The password was tried, so that attempt shows the reason.
-    return explain_sudo_refusal(user, without_password, unset=None if password else variable)
+    return explain_sudo_refusal(user, without_password, None if password else variable, withheld)
 
 
-def explain_sudo_refusal(user: str, sudo_output: bytes, unset: str | None = None) -> RemoteError:
+def explain_sudo_refusal(user: str, sudo_output: bytes, unset: str | None = None, withheld: str = "") -> RemoteError:
     """Return the error for a message from sudo.
 
     Args:
         user: the user that logged in.
         sudo_output: the message.
         unset: the environment variable that should have the password but is not set.
+        withheld: the remedy if the inventory has a password that this host is not given.
     """
     text = sudo_output.decode(errors="replace")
     if unset and re.search(_NEEDS_AUTHENTICATION, text):
         return AuthenticationFailed(
             f"sudo requires a password, but the environment variable {unset} ({SUDO_ENV_SETTING}) is empty or not set",
             remedy="export it before the run",
+        )
+    if withheld and re.search(_NEEDS_AUTHENTICATION, text) and not re.search(_LOCKED, text):
+        return AuthenticationFailed(
+            "sudo requires a password, and the host has none",
+            remedy=f"{withheld}; otherwise set {SUDO_ENV_SETTING}, or pass --ask-sudo-password",
         )
     last_output = last_lines(sudo_output) or "nothing on stderr"
     for pattern, problem, remedy in _REFUSALS:

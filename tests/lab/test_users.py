@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shutil
 import subprocess
@@ -74,6 +75,23 @@ def test_sudo_with_a_password_deploys_and_never_reveals_the_password(
         logged = users.lab.run(node, f"{find} || true").stdout
         assert logged == ""
     assert users.workspace.deploy().cluster["outcome"] == "unchanged"
+
+
+def test_sudo_is_never_sent_the_enable_password_of_the_switches(users: Users, monkeypatch: pytest.MonkeyPatch) -> None:
+    for node in NODES:
+        users.add(node, sudo="ALL")
+
+    def add_switches(secret: str, **extras: object) -> None:
+        users.inventory(**extras)  # type: ignore[arg-type]  # none of them is `hosts`
+        defaults = {"connection_options": {"netmiko": {"extras": {"secret": secret}}}}
+        (users.workspace.directory / "defaults.yaml").write_text(json.dumps(defaults))
+
+    add_switches(PASSWORD)  # sudo would accept it, so the refusal shows that it was not sent.
+    (line,) = users.workspace.deploy("--dry-run", code=2).err.splitlines()
+    assert line == Mentions("all hosts: sudo", "extras.secret of the defaults in", "defaults.yaml", "hosts.yaml")
+    add_switches("ENABLE-NOT-SHOWN", data={"etcd_sudo_password_env": "LAB_SUDO_PASSWORD"})
+    monkeypatch.setenv("LAB_SUDO_PASSWORD", PASSWORD)
+    users.workspace.deploy("--dry-run")
 
 
 def test_a_password_asked_for_on_the_terminal_is_every_hosts(users: Users) -> None:

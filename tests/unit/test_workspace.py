@@ -302,6 +302,8 @@ def test_a_key_in_any_form_is_not_handed_on(used: Path, tmp_path: Path, form: st
         "password: hunter2",
         "connection_options: {netmiko: {extras: {secret: 'it''s hunter2'}}}",
         "connection_options: {netmiko: {extras: {passphrase: hunter2}}}",
+        "connection_options: {napalm: {extras: {optional_args: {secret: hunter2}}}}",
+        "connection_options: {scrapli: {password: hunter2}}",
     ],
 )
 def test_an_inventory_with_a_password_is_not_copied(used: Path, tmp_path: Path, line: str) -> None:

@@ -21,7 +21,6 @@ from nornir_etcd.cli import prompts
 from nornir_etcd.cli.interrupt import UNCHANGED, on_interrupt
 from nornir_etcd.cli.options import ADOPT_DIRECTORY
 from nornir_etcd.deployment.modes import DEPLOY_MODES
-from nornir_etcd.engine.inventory_files import FILES
 from nornir_etcd.engine.nornir_config import init_nornir
 from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError
@@ -30,6 +29,7 @@ from nornir_etcd.report.figures import plural
 from nornir_etcd.report.layout import TableView
 from nornir_etcd.spelling import use_option_names
 from nornir_etcd.ssh.known_hosts import HostKey
+from nornir_etcd.ssh.passwords import INVENTORY_FILES, prompted_sudo_password
 from nornir_etcd.util.escape import escape_controls
 from nornir_etcd.util.lists import split_items
 from nornir_etcd.workspace import is_workspace
@@ -59,6 +59,7 @@ def adopt_cluster(
         password = ""
         if ask_sudo_password:
             password = prompts.ask("-K", "password for sudo on the hosts", instead="log in as root")
+            prompted_sudo_password[:] = [password]  # The hosts of an existing workspace need it too.
         on_interrupt(UNCHANGED, discard_stages)  # No copied private key may stay behind.
         login = SshLogin(port, key, jump, password)
         if config := _find_workspace_config(directory):
@@ -111,7 +112,7 @@ def _add_new_members(
     if inventory.plugin != "SimpleInventory":
         expected = "expected the inventory in files of SimpleInventory, to add hosts to it"
         raise InventoryError(f"{config}: {expected}, found {inventory.plugin}; add new members where it reads them")
-    host_file = config.parent / Path(inventory.options.get("host_file", FILES["host_file"])).expanduser()
+    host_file = config.parent / Path(inventory.options.get("host_file", INVENTORY_FILES["host_file"])).expanduser()
     trust = partial(_confirm_host_keys, confirmed=confirmed)
     additions = find_additions(nr, host_file, connections, ansible_hosts, trust, host_timeout=host_timeout)
     for note in additions.notes:

@@ -40,7 +40,7 @@ def check_backups(
     inventory = load_backup_inventory(config, settings)
     if asks_password:
         with prompts.exit_on_error():
-            ask_sudo_password(inventory.nr)
+            ask_sudo_password()
     reporter = ErrorReporter()
     selection: list[tuple[ClusterStore, Backup]] = []
     for stored in inventory.stores:

@@ -81,7 +81,7 @@ def load_images(
         chosen = _find_images({parse_reference(member.settings.etcd_image): [] for member in members.values()}, source)
         check_access({nr.inventory.hosts[name]: None for name in members}, nr.config)
         if asks_password:
-            ask_sudo_password(nr)
+            ask_sudo_password()
         raise SystemExit(_load_on_hosts(nr, members, {str(image.reference): image for image in chosen}))
 
 

@@ -4,7 +4,6 @@ import os
 from pathlib import Path
 
 from nornir.core import Nornir
-from nornir.core.inventory import ConnectionOptions
 
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.options import split_pairs
@@ -12,7 +11,7 @@ from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.engine.nornir_config import init_nornir
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.signers import passphrase
-from nornir_etcd.ssh.options import OPTIONS_NAME
+from nornir_etcd.ssh.passwords import prompted_sudo_password
 
 
 def read_inventory(config: Path, settings: list[str] | None) -> tuple[Nornir, tuple[Cluster, ...]]:
@@ -25,19 +24,15 @@ def read_inventory(config: Path, settings: list[str] | None) -> tuple[Nornir, tu
     return nr, clusters_in(nr.inventory, dict(split_pairs("--set", settings)))[0]
 
 
-def ask_sudo_password(nr: Nornir) -> None:
-    """Ask for the sudo password and make it netmiko's default `secret`. A host's own `secret` takes precedence.
-
-    Args:
-        nr: Nornir, before the first connection.
+def ask_sudo_password() -> None:
+    """Ask for the sudo password before the first connection. The answer takes precedence over the inventory.
 
     Raises:
         InventoryError: there is no terminal, or the answer is empty.
     """
     instead = "name an environment variable in etcd_sudo_password_env"
     password = prompts.ask("--ask-sudo-password", "password for sudo on the hosts", instead=instead)
-    options = nr.inventory.defaults.connection_options.setdefault(OPTIONS_NAME, ConnectionOptions())
-    options.extras = (options.extras or {}) | {"secret": password}
+    prompted_sudo_password[:] = [password]
 
 
 def ask_ca_passphrase() -> None:

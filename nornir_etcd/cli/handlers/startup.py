@@ -86,7 +86,7 @@ def load_nornir(session: CommonOptions, *, needs_hosts: bool = True) -> Nornir:
 
     nr = init_nornir(session.config, (lambda _: None) if session.is_quiet else prompts.warn)
     if session.ask_sudo_password:
-        ask_sudo_password(nr)
+        ask_sudo_password()
     if session.ask_ca_passphrase:
         ask_ca_passphrase()
     return nr

@@ -8,7 +8,6 @@ from nornir.core.configuration import Config
 
 from nornir_etcd.engine.groups import member_hosts
 from nornir_etcd.engine.inventory import check_selection, host_names, whole_inventory
-from nornir_etcd.engine.inventory_files import FILES
 from nornir_etcd.etcd_client.plugin import layered_variables
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.table import Table
@@ -16,6 +15,7 @@ from nornir_etcd.settings import Settings
 from nornir_etcd.settings.layers import DEFAULTS
 from nornir_etcd.settings.load import NAMES, ROLE_DEFAULTS, WORKSPACE, HostSettings, check_hosts
 from nornir_etcd.settings.problems import problem_lines
+from nornir_etcd.ssh.passwords import INVENTORY_FILES
 
 COLUMNS = ("host", "setting", "value", "default", "source")
 _FILE_OPTIONS = {"host": "host_file", "group": "group_file", "defaults": "defaults_file"}
@@ -66,5 +66,7 @@ def _place(layer: str, config: Config) -> str:
     if option is None:
         return layer
     inventory = config.inventory
-    file = inventory.options.get(option, FILES[option]) if inventory.plugin == "SimpleInventory" else inventory.plugin
+    file = inventory.plugin
+    if inventory.plugin == "SimpleInventory":
+        file = inventory.options.get(option, INVENTORY_FILES[option])
     return f"{file}: {layer}"
