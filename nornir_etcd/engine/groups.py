@@ -49,8 +49,13 @@ def require_members(inventory: Inventory) -> dict[str, Host]:
     """
     if hosts := member_hosts(inventory):
         return hosts
+    group = shown_name(member_group(inventory))
+    if not inventory.hosts:
+        raise InventoryError(
+            f"the inventory has no hosts; add each member to it, such as in hosts.yaml, with `groups: [{group}]`"
+        )
     raise InventoryError(
-        f"inventory: the group {shown_name(member_group(inventory))} has no hosts; add the members to it, "
+        f"inventory: the group {group} has no hosts; give each member `groups: [{group}]`, "
         f"or set {MEMBER_GROUP} to the name of their group, under `data` in the inventory's defaults"
     )
 

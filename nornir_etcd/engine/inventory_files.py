@@ -78,6 +78,7 @@ KINDS = {
 }
 _REMEDIES = {
     ("int_type", "str"): "; remove the quotes",
+    **dict.fromkeys((("dict_type", "NoneType"), ("model_type", "NoneType")), "; write {} if it is empty"),
     **dict.fromkeys(
         (("string_type", kind) for kind in ("int", "float", "bool", "date", "datetime")), "; put it in quotes"
     ),
@@ -140,8 +141,12 @@ def _group_faults(
     hosts: Mapping[str, _HostOrGroup], groups: Mapping[str, _HostOrGroup], paths: Mapping[str, Path]
 ) -> Iterator[str]:
     """Yield a message for each group that does not exist, and for a cycle or excessive nesting of groups."""
+    if not groups and (used := dict.fromkeys(group for host in hosts.values() for group in host.groups or ())):
+        lines = ", ".join(f"`{shown_name(group)}: {{}}`" for group in islice(used, _MAX_SHOWN_NAMES))
+        yield f"{paths['group_file']}: the hosts are in groups, but no group is defined; add {lines} to this file"
+        return
     names = ", ".join(map(shown_name, islice(groups, _MAX_SHOWN_NAMES)))
-    existing = names + (", ..." if len(groups) > _MAX_SHOWN_NAMES else "") or "none"
+    existing = names + (", ..." if len(groups) > _MAX_SHOWN_NAMES else "")
     expected = f"expected a group of the inventory ({existing})"
     for kind, elements in (("host", hosts), ("group", groups)):
         for name, element in elements.items():

@@ -197,7 +197,7 @@ def test_every_fault_of_every_file_is_reported_at_once(workspace: Path) -> None:
     [
         (r'"a\nb": {port: x}', "{}"),
         (r'a: {"a\nb": 1}', "{}"),
-        (r'"a\nb": {groups: [etcd]}', "{}"),
+        (r'"a\nb": {groups: [etcd]}', "other: {}"),
         (r'a: {groups: ["a\nb"]}', "{}"),
         ("a: {groups: [etcd]}", r'"a\nb": {}'),
         ("a: {}", r'"a\nb": {groups: ["a\nb"]}'),
@@ -276,7 +276,7 @@ def test_files_that_the_configuration_does_not_set_may_be_missing(workspace: Pat
     (workspace / "config.yaml").write_text("logging: {enabled: false}\n", encoding="utf-8")
     (workspace / "groups.yaml").unlink()
     (workspace / "defaults.yaml").unlink()
-    assert faults() == (Mentions("host node-1: groups", "(none)", "'etcd'"),)
+    assert faults() == (Mentions("groups.yaml", "no group", "`etcd: {}`"),)
     (workspace / "hosts.yaml").write_text("node-1: {}\n", encoding="utf-8")
     assert list(init_nornir(Path("config.yaml")).inventory.hosts) == ["node-1"]
 
