@@ -41,7 +41,7 @@ IGNORED = (
     ".ipynb_checkpoints/",
 )
 """The patterns in a workspace's .gitignore."""
-_IGNORED_COMMENT = "# nornir-etcd: private keys, backups and logs do not belong in Git."
+IGNORED_COMMENT = "# nornir-etcd: private keys, backups and logs do not belong in Git."
 
 
 class WorkspaceUpdate(NamedTuple):
@@ -155,7 +155,7 @@ def _own_files(directory: Path) -> WorkspaceUpdate:
 
 
 def _ignore_lines(patterns: Sequence[str]) -> bytes:
-    return "".join(f"{line}\n" for line in (_IGNORED_COMMENT, *patterns)).encode()
+    return "".join(f"{line}\n" for line in (IGNORED_COMMENT, *patterns)).encode()
 
 
 def apply_update(directory: Path, update: WorkspaceUpdate) -> None:

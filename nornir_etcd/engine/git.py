@@ -1,8 +1,9 @@
-"""Asks Git which commit a folder has, and whether that includes the commit of an earlier run."""
+"""Asks Git which commit a folder has, whether that includes the commit of an earlier run, and what it ignores."""
 
 import os
 import re
 import subprocess
+from collections.abc import Collection
 from pathlib import Path
 from typing import Literal
 
@@ -13,28 +14,61 @@ Inclusion = Literal["included", "unmerged", "missing"]
 """Whether a checkout has the changes of a commit. An unmerged commit is in the repository, but not in the checkout."""
 
 
-def _git(folder: Path, *arguments: str) -> str | None:
+def _git(folder: Path, *arguments: str, stdin: str = "") -> str | None:
     """Return what Git prints; None if it fails. A partial clone would fetch a missing commit, which is forbidden."""
     command = ["git", "--no-optional-locks", "-c", "log.showSignature=false", *arguments]
     variables = os.environ | {"GIT_NO_LAZY_FETCH": "1", "GIT_ALLOW_PROTOCOL": "none"}
     try:
-        result = subprocess.run(  # noqa: S603 - fixed words, and IDs that `is_commit_id` has checked
-            command, cwd=folder, env=variables, capture_output=True, timeout=_TIMEOUT_SECONDS, check=True
+        result = subprocess.run(  # noqa: S603 - fixed words, paths after `--`, and IDs that are checked
+            command,
+            cwd=folder,
+            env=variables,
+            input=os.fsencode(stdin),
+            capture_output=True,
+            timeout=_TIMEOUT_SECONDS,
+            check=True,
         )
     except OSError, subprocess.SubprocessError:
         return None
-    return result.stdout.decode(errors="replace")
+    return os.fsdecode(result.stdout)
+
+
+def repository_of(folder: Path) -> Path | None:
+    """Return the top of the checkout that has an absolute path, or None. This spares most runs a start of Git."""
+    return next((top for top in (folder, *folder.parents) if os.path.lexists(top / ".git")), None)
+
+
+def ignored_paths(top: Path, paths: Collection[Path]) -> set[Path]:
+    """Return the absolute paths that a rule of a checkout ignores, even if they are tracked or do not exist."""
+    if not paths or repository_of(top) is None:
+        return set()
+    printed = _git(top, "check-ignore", "--no-index", "--stdin", "-z", stdin="".join(f"{path}\0" for path in paths))
+    return {Path(name) for name in (printed or "").split("\0")[:-1]}
+
+
+def visible_files(top: Path, paths: Collection[Path]) -> dict[Path, bool]:
+    """Return the files at or below these paths that a checkout tracks (True), or that `git add` would add (False).
+
+    Files that git-crypt encrypts are skipped.
+    """
+    names = [f":(literal){path.relative_to(top)}" for path in paths]
+    options = ("-z", "-t", "--cached", "--others", "--exclude-standard")
+    printed = _git(top, "ls-files", *options, "--", *names, ":(exclude,attr:filter=git-crypt)") or ""
+    return {top / entry[2:]: not entry.startswith("?") for entry in printed.split("\0")[:-1]}
 
 
 def commit_of(folder: Path) -> tuple[str, bool | None]:
     """Return a folder's commit, and whether its files differ from it. Without Git or a commit, return ("", None).
 
-    New files count as a difference, except those that may be reports or saved plans.
+    New files count as a difference, except those that may be reports or saved plans. A .gitignore does not count,
+    because a run may have added a rule to it.
     """
     status = _git(folder, "status", "--porcelain=v2", "--branch", "--untracked-files=all", "-z", ".") or ""
     first, *entries = status.split("\0")[:-1] or [""]
     commit = first.removeprefix("# branch.oid ")
-    files = [entry for entry in entries if not entry.startswith("# ")]
+    files = [
+        entry for entry in entries if not entry.startswith("# ") and not entry.endswith((" .gitignore", "/.gitignore"))
+    ]
     is_dirty = any(not (entry.startswith("? ") and entry.endswith(_REPORT_SUFFIXES)) for entry in files)
     return (commit, is_dirty) if is_commit_id(commit) else ("", None)
 

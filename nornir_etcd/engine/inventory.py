@@ -10,18 +10,16 @@ from nornir.core import Nornir
 from nornir.core.inventory import Host, Hosts, Inventory
 from nornir.init_nornir import load_inventory
 
-from nornir_etcd.backups.local import is_in_workspace
 from nornir_etcd.engine import log
-from nornir_etcd.engine.groups import check_groups, member_group, member_hosts, require_members
+from nornir_etcd.engine.git_secrets import keep_out_of_git
+from nornir_etcd.engine.groups import check_groups, member_group, require_members
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME, load_pem_file
 from nornir_etcd.etcd_client.plugin import layered_variables
 from nornir_etcd.exceptions import InventoryError, PkiError, argument, one_line
 from nornir_etcd.model.cluster import Cluster, endpoint_cluster, load_clusters
 from nornir_etcd.pki.certificate import only_certificates
 from nornir_etcd.settings.problems import shown_name
-from nornir_etcd.signers.private_files import SNAPSHOTS, write_gitignore
 from nornir_etcd.signers.store import store_of
-from nornir_etcd.workspace import workspace_folder
 
 _MAX_SHOWN_NAMES = 30
 
@@ -103,19 +101,8 @@ def clusters_in(
     check_groups(inventory)
     members = [layered_variables(host) for host in require_members(inventory).values()]
     clusters, warnings = load_clusters(members, overrides or {})
-    for cluster in clusters:
-        with suppress(PkiError):  # A user without write access can still read the workspace.
-            _ignore_secrets(cluster, workspace_folder(inventory.defaults.data))
+    warnings += keep_out_of_git(inventory, clusters)
     return tuple(replace(cluster, ca=_trusted_ca(inventory, cluster)) for cluster in clusters), warnings
-
-
-def _ignore_secrets(cluster: Cluster, workspace: Path) -> None:
-    """Add the .gitignore rules for the CA's key and for snapshots, which the earliest workspaces lack."""
-    settings = cluster.members[0].settings
-    write_gitignore(Path(settings.generate_certs_dir))
-    for folder in (Path(settings.etcd_backup_store), workspace / "snapshots" / cluster.name):
-        if is_in_workspace(folder.absolute(), workspace) and any(folder.glob(SNAPSHOTS)):
-            write_gitignore(folder, f"{SNAPSHOTS}\n".encode())
 
 
 def named_ca(inventory: Inventory, cluster: Cluster) -> Path | None:
@@ -171,10 +158,10 @@ def check_selection(inventory: Inventory, hosts: Collection[str], option: str = 
     """Check that the selection is not empty, and that all selected hosts are in the group of the members.
 
     Raises:
-        InventoryError: lists every name that is not a member.
+        InventoryError: lists every name that is not a member, or there are no members.
     """
     check_groups(inventory)
-    members = list(member_hosts(inventory))
+    members = list(require_members(inventory))
     shown_members = f"{', '.join(members[:_MAX_SHOWN_NAMES])}{', ...' if len(members) > _MAX_SHOWN_NAMES else ''}"
     group_text = f"in the group {shown_name(member_group(inventory))}; it contains {shown_members}"
     names = set(members)
