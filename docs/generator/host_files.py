@@ -268,7 +268,9 @@ def _controller() -> dict[str, str]:
         code("known_hosts"): "The SSH keys of the hosts, from `hosts trust` or `adopt`.",
         code("nornir.log"): "The log. It is left out if it may not be written.",
         code(f"{nights.FOLDER}/"): "A copy of each cluster's record of `nightly`, in case the store fails.",
-        code(".gitignore"): "Keeps keys, backups and logs out of Git. The folders of keys and backups have one too.",
+        code(
+            ".gitignore"
+        ): "Keeps keys, backups and logs out of Git. Commands add the secret files that settings name.",
         code(PRIVATE_KEY): "The age key that decrypts the CAs and keys in backups. Its mode must be 0600.",
         code(PUBLIC_KEYS): "Its public half, and any further keys for which these files are encrypted.",
         code(f"{certs}/"): "`generate_certs_dir`. Its mode must be 0700, and that of its keys 0600.",

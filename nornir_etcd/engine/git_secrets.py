@@ -18,6 +18,7 @@ from typing import NamedTuple
 from nornir.core.inventory import Inventory
 
 from nornir_etcd.backups.local import is_in_workspace
+from nornir_etcd.backups.workspace_key import PRIVATE_KEY
 from nornir_etcd.engine import git
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME
 from nornir_etcd.exceptions import PkiError
@@ -63,8 +64,8 @@ def keep_out_of_git(inventory: Inventory, clusters: Collection[Cluster]) -> tupl
     )
     top = git.repository_of(workspace) or (workspace if is_known else None)
     by_top: dict[Path, list[_Secret]] = {}
-    folders = (secret for cluster in clusters for secret in _secret_folders(cluster, workspace, top))
-    for secret in dict.fromkeys((*_secret_files(inventory, clusters), *folders)):
+    stored = (secret for cluster in clusters for secret in _stored_secrets(cluster, workspace, top))
+    for secret in dict.fromkeys((*_named_secrets(inventory, clusters), *stored)):
         if top and secret.path.is_relative_to(top):
             by_top.setdefault(git.repository_of(secret.example.parent) or top, []).append(secret)
         elif not is_known and (repository := git.repository_of(secret.example.parent)):
@@ -76,7 +77,7 @@ def keep_out_of_git(inventory: Inventory, clusters: Collection[Cluster]) -> tupl
     return tuple(warnings)
 
 
-def _secret_files(inventory: Inventory, clusters: Collection[Cluster]) -> Iterator[_Secret]:
+def _named_secrets(inventory: Inventory, clusters: Collection[Cluster]) -> Iterator[_Secret]:
     """Yield the secret files by their real paths, because Git only stores the name of a symlink's target."""
     names: set[tuple[str, object]] = set()
     configs: set[str] = set()
@@ -101,12 +102,14 @@ def _real_path(name: object) -> Path:
     return Path(os.path.realpath(os.path.expanduser(str(name).replace("\0", ""))))  # noqa: PTH111 - see above
 
 
-def _secret_folders(cluster: Cluster, workspace: Path, top: Path | None) -> Iterator[_Secret]:
-    """Yield the folders with a cluster's keys and backups. A store on another disk is skipped, because it may hang."""
+def _stored_secrets(cluster: Cluster, workspace: Path, top: Path | None) -> Iterator[_Secret]:
+    """Yield a cluster's keys and backups. A store on another disk is skipped, because it may hang."""
     settings = cluster.members[0].settings
     certificates = _real_path(settings.generate_certs_dir)
     with suppress(PkiError):  # A user without write access can still read the workspace.
         write_gitignore(certificates)
+    if os.path.lexists(workspace / PRIVATE_KEY):
+        yield _Secret(PRIVATE_KEY, _real_path(workspace / PRIVATE_KEY))
     yield from (_Secret("generate_certs_dir", certificates, pattern) for pattern in _KEYS)
     store = Path(os.path.normpath(Path(settings.etcd_backup_store).absolute()))
     if top and is_in_workspace(store / cluster.name, top):
@@ -176,13 +179,14 @@ def _warnings(secrets: list[_Secret], top: Path) -> Iterator[str]:
     groups: dict[tuple[str, bool], list[str]] = {}
     for file, is_tracked in git.visible_files(top, {secret.path for secret in secrets}).items():
         if secret := next((secret for secret in secrets if secret.includes(file)), None):
-            groups.setdefault((secret.source, is_tracked), []).append(os.path.relpath(file))
+            groups.setdefault((secret.source, is_tracked), []).append(str(file.relative_to(top)))
+    program = "git" if Path.cwd() == top else f"git -C {shlex.quote(str(top))}"
     for (source, is_tracked), names in groups.items():
         listed = shlex.join(names)
         if is_tracked:
             yield (
-                f"{source}: Git tracks a secret; run `git --literal-pathspecs rm --cached -- {listed}` and commit, "
-                "and replace the secret if others can read the repository, because its history keeps it"
+                f"{source}: Git tracks a secret; run `{program} --literal-pathspecs rm --cached -- {listed}` "
+                "and commit, and replace the secret if others can read the repository, because its history keeps it"
             )
         else:
-            yield f"{source}: `git add` would add a secret, and no rule could be written; add {listed} to {GIT_IGNORE}"
+            yield f"{source}: `git add` would add a secret; add {listed} to {top / GIT_IGNORE}, or move it elsewhere"

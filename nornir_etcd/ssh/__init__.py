@@ -11,5 +11,6 @@ channel, starts sh as root and sends the script. The second call only opens anot
 between, the second call logs in again.
 
 Begin with `run.py` (scripts) and `session.py` (the login). `push.py` writes small files atomically, `upload.py`
-and `download.py` copy large files, and `tunnel.py` forwards ports.
+and `download.py` copy large files, and `tunnel.py` forwards ports. `passwords.py` decides which passwords a
+host is sent.
 """

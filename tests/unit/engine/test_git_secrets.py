@@ -56,6 +56,7 @@ NAMED = {
     "login key": ({"options": KEY}, "deploy"),
     "client key": ({"options": {"etcd": {"extras": {"key": "tls/client"}}}}, "tls/client"),
     "CA key": ({"generate_certs_dir": "pki"}, "pki/authorities/new/ca-key.pem"),
+    "key of the backups": ({}, "certs/backup.key"),
     "backup": ({"etcd_backup_store": "saved"}, "saved/example/20260101T000000Z.tar.zst"),
     "snapshot": ({"etcd_backup_store": "saved"}, "saved/etcd-example-1.db"),
 }
@@ -74,15 +75,14 @@ def test_a_named_secret_is_ignored_before_and_after_git_init(tmp_path, case, is_
 
 
 @pytest.mark.parametrize("case", NAMED)
-def test_a_tracked_secret_is_reported_until_the_advice_is_followed(tmp_path, case, monkeypatch):
+def test_a_tracked_secret_is_reported_until_the_advice_is_followed(tmp_path, case):
     settings, name = NAMED[case]
     put(project(tmp_path, **settings) / name)
-    monkeypatch.chdir(tmp_path)
     assert staged_secrets(tmp_path) == [name]
     git(tmp_path, "commit", "-qm", "all")
     (warning,) = warnings_of(tmp_path)
     assert warning == Mentions("Git tracks", name)
-    git(tmp_path, *shlex.split(re.search("`git (.*)`", warning)[1]))
+    git(tmp_path.parent, *shlex.split(re.search("`git (.*)`", warning)[1]))
     assert warnings_of(tmp_path) == ()
     assert staged_secrets(tmp_path) == []
 
