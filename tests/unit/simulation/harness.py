@@ -216,12 +216,12 @@ class Harness:
             for member in self.cluster.hosts:
                 self.site.hosts.setdefault(member.name, Host(Node(member)))
 
-    def cli(self, *words, stdin=""):
-        """Run `nornir-etcd WORDS` in the workspace, in this process. Its input is no terminal."""
+    def cli(self, *words, stdin="", cwd=None):
+        """Run `nornir-etcd WORDS` in the workspace or in `cwd`, in this process. Its input is no terminal."""
         stdout = io.StringIO()
         stderr = io.StringIO()
         code = 0
-        with _as_own_process(), chdir(self.workspace), redirect_stdout(stdout), redirect_stderr(stderr):
+        with _as_own_process(), chdir(cwd or self.workspace), redirect_stdout(stdout), redirect_stderr(stderr):
             sys.argv = ["nornir-etcd", *map(str, words)]
             sys.stdin = io.StringIO(stdin)
             try:
