@@ -64,7 +64,8 @@ def _files_with_passwords(nr: Nornir, copied: set[Path]) -> list[Path]:
     inventory = nr.inventory
     levels: list[Host | Defaults] = [*inventory.hosts.values(), *inventory.groups.values(), inventory.defaults]
     logins = [options for level in levels for options in level.connection_options.values()]
-    values = [level.password for level in levels] + [login.password for login in logins]
+    values: list[object] = [level.password for level in levels]
+    values += [login.password for login in logins]
     values += [value for login in logins for value in _secret_values(login.extras)]
     # A file has quotes and backslashes in escaped form, so the longest part without them is searched.
     passwords = [max(re.split(r"""['"\\]""", str(value)), key=len).encode() for value in values if value]
