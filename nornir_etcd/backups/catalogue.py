@@ -29,7 +29,7 @@ from nornir_etcd.model.night import NightRecord
 from nornir_etcd.settings.problems import short_repr
 
 KEY_SEARCH_SECONDS = 2.5
-"""How long `verify` looks through older backups for the CAs' keys: half of the time that it waits for a store."""
+"""How long `verify` looks through older backups for the CAs' keys: half of the time that it waits for a folder."""
 _NIGHT = "nightly.last"
 _START_EXTENSION = ".start"
 """File extension of a `ClusterStartRecord`, which is named after its cluster ID. Earlier releases ignore such files."""

@@ -16,8 +16,9 @@ from nornir_etcd.model.lineage import NewestBackups
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.pki.shared_cas import load_shared_file
 from nornir_etcd.plan.certificates.installed import MOVE_ASIDE
-from nornir_etcd.plan.data.saved_cas import names_by_key
+from nornir_etcd.plan.data.saved_cas import may_take_keys, names_by_key
 from nornir_etcd.plan.key_sources import (
+    MISSING_KEY_CODES,
     KeySources,
     ca_without_key,
     key_on_hosts,
@@ -28,7 +29,6 @@ from nornir_etcd.report.model import Finding
 from nornir_etcd.signers.store import shared_path, store_of
 from nornir_etcd.util import textfile
 
-_REFUSALS = {"ca.missing", "ca.no_key", "ca.cannot_sign", "ca.outdated"}
 _CONTINUE = "run `nornir-etcd certs rotate-ca`, which continues to the new CA"
 
 
@@ -42,12 +42,13 @@ def read_key_sources(situation: Situation) -> KeySources:
     name = names_by_key(stored).get(ca.key_id)
     backups = situation.backups or start_reading_backups(cluster, situation.run.stores)()
     manifests = backups.with_keys if isinstance(backups, NewestBackups) else None
+    usable = (manifests or ()) if may_take_keys(situation.state) else ()
     return KeySources(
         ca,
         is_in_folder=name is not None and stored.authorities[name].key is not None,
         shared=_shared_file_with_key(cluster, ca),
         on_host=key_on_hosts(ca, situation.state),
-        backup=next((manifest for manifest in manifests or () if has_ca_key(manifest, ca)), None),
+        backup=next((manifest for manifest in usable if has_ca_key(manifest, ca)), None),
         has_read_backups=manifests is not None,
     )
 
@@ -77,7 +78,9 @@ def _remedy(situation: Situation) -> str:
 
 def refusal_with_key_advice(refusal: Refusal, situation: Situation) -> Refusal:
     """Return a refusal for a missing key with the places that have the key, and the way to a new CA."""
-    return replace(refusal, remedy=_remedy(situation) or refusal.remedy) if refusal.code in _REFUSALS else refusal
+    if refusal.code not in MISSING_KEY_CODES:
+        return refusal
+    return replace(refusal, remedy=_remedy(situation) or refusal.remedy)
 
 
 def findings_with_key_advice(findings: Sequence[Finding], situation: Situation) -> list[Finding]:

@@ -59,7 +59,7 @@ def has_own_ca_keys(manifest: BackupManifest) -> bool:
     """Return whether a backup has the keys of the CAs that etcd used when it was saved, as far as it names these."""
     if manifest.cas:
         return all(has_ca_key(manifest, ca) for ca in manifest.cas)
-    return _has_controller_key(manifest)
+    return has_controller_key(manifest)
 
 
 def own_name(text: str) -> str:
@@ -85,7 +85,7 @@ def kept_for_keys(
     def newest(has_keys: Callable[[BackupManifest], bool]) -> list[BackupManifest]:
         return [manifest for manifest in manifests if manifest.backup in sound and has_keys(manifest)][-1:]
 
-    kept = [*newest(_has_controller_key), *newest(has_any_ca_key), *newest(has_apiserver_keys)]
+    kept = [*newest(has_controller_key), *newest(has_any_ca_key), *newest(has_apiserver_keys)]
     needing = [*kept, *newest(lambda manifest: bool(manifest.cas))]
     needing += [manifest for manifest in manifests if manifest.backup in remaining]
     missing = {ca for manifest in needing for ca in manifest.cas}
@@ -98,7 +98,8 @@ def kept_for_keys(
     return {manifest.backup for manifest in kept}
 
 
-def _has_controller_key(manifest: BackupManifest) -> bool:
+def has_controller_key(manifest: BackupManifest) -> bool:
+    """Return whether a backup has the key of a CA from the workspace, and not only from a host."""
     return any(path.startswith(f"{CONTROLLER}/") for path in _ca_key_paths(manifest))
 
 

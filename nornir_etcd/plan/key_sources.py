@@ -4,22 +4,24 @@ A place is only named if it is known to have this very key. Another copy of the 
 that advice is conditional. A new CA comes last, because all clients then need new certificates.
 """
 
-import posixpath
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from shlex import quote
 from typing import NamedTuple
 
-from nornir_etcd.model.backup_keys import own_name, saved_files
-from nornir_etcd.model.backup_manifest import CONTROLLER, KEY_ARCHIVE, BackupManifest, Ca
+from nornir_etcd.model.backup_manifest import BackupManifest, Ca
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.expired_ca import cas_in
-from nornir_etcd.pki.store_content import CA_KEYS, StoreContent
+from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.certificates.ca_rotation import MANUAL_ROTATION_URL
 from nornir_etcd.plan.certificates.installed import how_to_get_ca
-from nornir_etcd.plan.data.saved_cas import identify, used_cas
+from nornir_etcd.plan.data.saved_cas import SavedCas, identify, restore_cas_step, used_cas
 from nornir_etcd.plan.deployment.ansible_role import is_deployed_by_role
+from nornir_etcd.plan.desired import DesiredState
+from nornir_etcd.plan.step import Plan
 from nornir_etcd.settings import Settings
+
+MISSING_KEY_CODES = frozenset({"ca.missing", "ca.no_key", "ca.cannot_sign", "ca.outdated"})
+"""The codes of the refusals for which the controller may lack the key."""
 
 
 class KeySources(NamedTuple):
@@ -53,6 +55,19 @@ def ca_without_key(state: ClusterState, store: StoreContent) -> Ca | None:
     return identify(newest[0]) if newest else None
 
 
+def backup_first(
+    decides: Callable[[DesiredState, ClusterState, StoreContent], Plan],
+    desired: DesiredState,
+    state: ClusterState,
+    store: StoreContent,
+) -> Plan:
+    """Plan to take the missing key from a backup, if one was found. Otherwise, plan with `decides`."""
+    saved = desired.find(SavedCas)
+    if saved is None or ca_without_key(state, store) is None:
+        return decides(desired, state, store)
+    return Plan(((restore_cas_step(saved.source),),), notes=("the certificates are planned after that",), again=True)
+
+
 def key_on_hosts(ca: Ca, state: ClusterState) -> str:
     """Return HOST:PATH of a key file that lies beside the CA's certificate; empty if no host is known to have one."""
     for member in state.members:
@@ -73,25 +88,9 @@ def ways_to_fetch(sources: KeySources, settings: Settings) -> Iterator[str]:
         yield f"{sources.shared} has it: {how_to_get_ca(settings)}"
     if sources.on_host:
         yield f"copy {sources.on_host} and the CA's certificate beside it into {folder} (modes 0700 and 0600)"
-    if sources.backup and sources.ca:
-        yield f"backup {sources.backup.backup.id} has it: {_how_to_unpack(sources.backup, sources.ca, settings)}"
-
-
-def _how_to_unpack(manifest: BackupManifest, ca: Ca, settings: Settings) -> str:
-    folder = quote(settings.generate_certs_dir)
-    location = manifest.path_in(settings.etcd_backup_store)
-    is_remote = "://" in location
-    archive = quote(posixpath.basename(location) if is_remote else location)
-    download = f"download {location}, and " if is_remote else ""
-    read = f"tar --zstd -xOf {archive} {KEY_ARCHIVE} | age -d -i KEY"
-    if manifest.recipients:
-        read = f"age -d -i KEY {archive}"
-    key = "KEY is certs/backup.key, or another key that decrypts the backup"
-    if not own_name(ca.subject) and all(file.name != f"{CONTROLLER}/{CA_KEYS[0]}" for file in saved_files(manifest)):
-        copy = f"copy the CA and its key from the folder hosts/ into {folder}"
-        return f"{download}run `(umask 077; {read} | tar --zstd -x)` ({key}), and {copy}"
-    unpack = f"tar --zstd -x --strip-components=1 -C {folder} {CONTROLLER}"
-    return f"{download}run `(umask 077; mkdir -p {folder}; {read} | {unpack})` ({key}), and then `nornir-etcd certs`"
+    if sources.backup:
+        key = "it needs certs/backup.key, or etcd_backup_identity with another key that decrypts that backup"
+        yield f"backup {sources.backup.backup.id} has it, and `nornir-etcd certs` takes it once it has to sign ({key})"
 
 
 def key_remedy(sources: KeySources, state: ClusterState) -> str:

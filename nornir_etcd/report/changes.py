@@ -21,7 +21,14 @@ from nornir_etcd.report.data.step import (
 )
 
 _ONLY_COPY = {TEST_RESTORE_ACTION, *(action.value for action in Action if not action.changes)}
-_ONLY_PREPARE = {Action.MOVE_LEADER, Action.PULL_IMAGE, Action.ISSUE_CLIENT, Action.IMPORT_CAS, Action.EXPORT_CAS}
+_ONLY_PREPARE = {
+    Action.MOVE_LEADER,
+    Action.PULL_IMAGE,
+    Action.ISSUE_CLIENT,
+    Action.IMPORT_CAS,
+    Action.RESTORE_CAS,
+    Action.EXPORT_CAS,
+}
 _ON_ANY_HOST = {
     *(action for action in Action if action.touches == "etcd"),
     Action.REHEARSE_UPGRADE,

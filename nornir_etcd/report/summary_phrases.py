@@ -62,6 +62,7 @@ _BY_CLUSTERS = {
     (Action.RETIRE_MEMBER,): SummaryPhrase("retire", "retired", "the cluster", "{} clusters"),
     (Action.EXPORT_CAS,): _cluster_phrase("share", "shared", "the CAs"),
     (Action.IMPORT_CAS,): _cluster_phrase("import", "imported", "the shared CAs"),
+    (Action.RESTORE_CAS,): _cluster_phrase("fetch", "fetched", "the CAs from a backup"),
     (Action.FETCH_CAS,): _cluster_phrase("fetch", "fetched", "the hosts' CAs"),
     (Action.COMPACT,): _cluster_phrase("compact", "compacted", "the history"),
     (Action.DISARM_NOSPACE,): _cluster_phrase("disarm", "disarmed", "the alarm NOSPACE"),

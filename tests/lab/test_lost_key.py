@@ -71,7 +71,6 @@ def test_a_cluster_gets_a_new_ca_under_a_writer_if_the_key_is_nowhere(fresh_lab:
     assert workspace.verify().findings("backup.keys", "ok")
 
 
-@pytest.mark.skipif(not shutil.which("age"), reason="the advice needs the program age")
 def test_the_backup_of_a_rotation_brings_its_key_back(fresh_lab: Lab, tmp_path: Path) -> None:
     workspace = Workspace(fresh_lab, tmp_path)
     workspace.inventory(data={"etcd_ca": None}, hosts=ONE_HOST)
@@ -79,11 +78,10 @@ def test_the_backup_of_a_rotation_brings_its_key_back(fresh_lab: Lab, tmp_path: 
     ready = ("--accept-downtime", "--clients-trust-new", "--clients-use-new")
     saved = succeed(workspace, "certs", "rotate-ca", "--force", *ready).cluster["backup"]["id"]
     shutil.rmtree(folder(workspace))
-    remedy = remedy_of_renewal(workspace)
-    assert remedy.startswith(f"backup {saved} has it")
-    unpack = remedy.split("`")[1].replace("-i KEY", f"-i {fresh_lab.key_file}")
-    assert workspace.finish(workspace.launch("sh", "-c", unpack)).code == 0
-    assert actions(succeed(workspace, "certs")) == ["issue-client"]
+    finding, *_ = workspace.run("verify", "--check", "cert.expiring", *DUE).findings("cert.expiring", "warning")
+    assert finding["remedy"] == Mentions(f"backup {saved} has it", "`nornir-etcd certs`")
+    renewed = succeed(workspace, "certs", *DUE)
+    assert actions(renewed)[:3] == ["restore-cas", "issue-client", "issue-certificate"]
     succeed(workspace, "certs", "renew", "--force")
 
 
@@ -109,6 +107,16 @@ def test_kubeadm_is_only_advised_while_a_host_has_the_key(fresh_lab: Lab, tmp_pa
     for node in fresh_lab.nodes:
         fresh_lab.run(node.name, f"rm {PKI}/etcd/ca.key")
     assert remedy_of_renewal(workspace) == Mentions("replace the CA by hand", without=["kubeadm", "rotate-ca"])
+
+
+def test_the_key_of_an_adopted_cluster_comes_back_from_the_backup_of_a_clone(fresh_lab: Lab, tmp_path: Path) -> None:
+    workspace = adopted(fresh_lab, "kubeadm", tmp_path)
+    shutil.rmtree(workspace.directory / "certs")
+    succeed(workspace, "backup", "create")
+    for node in fresh_lab.nodes:
+        fresh_lab.run(node.name, f"rm {PKI}/etcd/ca.key")
+    renewed = succeed(workspace, "certs", "renew", "--force")
+    assert (actions(renewed)[0], "issue-certificate" in actions(renewed)) == ("restore-cas", True)
 
 
 def test_a_copy_from_before_the_rotation_gives_a_new_ca_below_the_same_root(fresh_lab: Lab, tmp_path: Path) -> None:

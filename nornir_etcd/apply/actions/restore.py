@@ -30,6 +30,7 @@ from nornir_etcd.plan.data.disks import Recovery
 from nornir_etcd.plan.data.exchange import UnmovedHosts
 from nornir_etcd.plan.data.prerequisites import Commands, Prerequisites
 from nornir_etcd.plan.data.restoration import Restoration
+from nornir_etcd.plan.data.saved_cas import SavedCas
 from nornir_etcd.signers.replacement import replace_cas
 from nornir_etcd.signers.store import store_of
 
@@ -105,8 +106,8 @@ def _fetch_backup(work: StepWork) -> None:
 def _restore_cas(work: StepWork) -> None:
     """Put the cluster's CAs from a backup into the controller's folder."""
     store = store_of(work.cluster)
-    if cas := work.desired.get(UnpackedData).cas:
-        work.outcome.notes = tuple(filter(None, [replace_cas(store.directory, store.ca_files(cas))]))
+    note = replace_cas(store.directory, store.ca_files(work.desired.get(SavedCas).content))
+    work.outcome.notes = (note,) if note else ()
 
 
 @carries_out(

@@ -27,7 +27,7 @@ from nornir_etcd.etcd.database import file_reader, read_meta
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.backup_manifest import CONTROLLER, DATABASE, BackupManifest, File
 from nornir_etcd.model.key_files import SavedKeys
-from nornir_etcd.pki.store_content import StoreContent
+from nornir_etcd.plan.data.saved_cas import SavedCas
 from nornir_etcd.report.figures import size as size_text
 from nornir_etcd.settings import Settings
 
@@ -133,7 +133,7 @@ class UnpackedData:
     def __init__(self) -> None:
         self.database: SnapshotUpload | None = None
         self.files = BackupFiles()
-        self.cas: StoreContent | None = None
+        self.cas: SavedCas | None = None
         self.apiserver_keys = SavedKeys()
         self._opened = ExitStack()
 

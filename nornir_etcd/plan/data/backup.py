@@ -54,7 +54,7 @@ def with_backup_first(planned: Plan, desired: DesiredState, state: ClusterState)
 
     No backup is added if a recent backup exists, if the plan finishes an interrupted move, or if there is no quorum.
     """
-    actions = {step.action for step in planned.steps} - {Action.IMPORT_CAS}
+    actions = {step.action for step in planned.steps} - {Action.IMPORT_CAS, Action.RESTORE_CAS}
     moves = Action.MOVE_MEMBER in actions
     host = snapshot_sender(state, {member.name for member in state.members}) if state.phase == "live" else ""
     backup_times = desired.get(OwnBackups, default=OwnBackups()).times

@@ -13,6 +13,7 @@ from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.ca_files import is_new
 from nornir_etcd.plan.data.restoration import Restoration
+from nornir_etcd.plan.data.saved_cas import restore_cas_step
 from nornir_etcd.plan.step import Step
 
 
@@ -27,7 +28,7 @@ def ca_step(state: ClusterState, store: StoreContent, restoration: Restoration) 
     if restoration.cas and (
         lacks_signing_key(state, store) or (state.cluster.managed and not _has_signer(store, restoration))
     ):
-        return Step("", Action.RESTORE_CAS, f"to give the controller the cluster's CAs from {restoration.cas_from}")
+        return restore_cas_step(restoration.cas_from)
     return None
 
 

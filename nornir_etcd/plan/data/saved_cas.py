@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from statistics import mode
+from typing import NamedTuple
 
 from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
@@ -26,10 +27,29 @@ from nornir_etcd.pki.certificate import only_certificates, subject_of
 from nornir_etcd.pki.expired_ca import cas_in
 from nornir_etcd.pki.store_content import CA_CERTIFICATES, CA_KEYS, TRUST, Pair, StoreContent
 from nornir_etcd.pki.trust import CLUSTER, Trust, creation_order, load_trust
+from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.judgement import signing_ca
+from nornir_etcd.plan.step import Step
 from nornir_etcd.settings.problems import short_repr
 
 Files = Mapping[str, bytes]
+
+
+class SavedCas(NamedTuple):
+    """The CAs with their keys that the controller's folder gets from a backup, and the name of that backup."""
+
+    content: StoreContent
+    source: str
+
+
+def restore_cas_step(source: str) -> Step:
+    """Return the step that gives the controller the CAs from the backup with this name."""
+    return Step("", Action.RESTORE_CAS, f"to give the controller the cluster's CAs from {source}")
+
+
+def may_take_keys(state: ClusterState) -> bool:
+    """Whether the controller may get the CAs' keys from a backup. `adopt --no-ca-key` has declined them for good."""
+    return state.cluster.managed or state.members[0].settings.etcd_backup_content != "without-ca-keys"
 
 
 def used_cas(state: ClusterState) -> tuple[Ca, ...]:

@@ -16,10 +16,11 @@ from nornir_etcd.plan.certificates.ca_rotation import RotationOptions, RotationS
 from nornir_etcd.plan.certificates.lost_key import find_lost_key
 from nornir_etcd.plan.certificates.sharing import Sharing, import_first, with_export
 from nornir_etcd.plan.data.backup import with_backup_first
-from nornir_etcd.plan.key_sources import ways_to_fetch
+from nornir_etcd.plan.key_sources import backup_first, ways_to_fetch
 from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.planner import Planner
 from nornir_etcd.plan.renewal import plan_rotation
+from nornir_etcd.runbooks.commands.backed_up_key import read_backed_up_key
 from nornir_etcd.runbooks.commands.other_tools import read_backups_if_unmanaged
 from nornir_etcd.runbooks.commands.rotation_backup import conclude_backup, is_backup_due
 from nornir_etcd.runbooks.commands.shared_cas import read_shared_cas
@@ -35,7 +36,7 @@ def certs_rotate_ca_command(rotation: RotationOptions) -> Command:
             continues={*SHORT_STOPS, "rotation"},
             independent_of={"apiservers"},
             refuses=(guards.uneditable_settings, *guards.UNCLEAR_CLUSTER),
-            decides=partial(import_first, plan_rotation) if rotation.accept_new_ca else plan_rotation,
+            decides=partial(import_first if rotation.accept_new_ca else backup_first, plan_rotation),
             completes=(guards.with_other_tool_notes, with_backup_first, with_export, with_backup_note),
             changes_cluster=not rotation.accept_new_ca,  # An outdated copy then takes the hosts' CAs.
             rounds=14,  # Each of the three phases changes certificates, members and API servers.
@@ -54,10 +55,12 @@ def read_clients_if_rotating(situation: Situation) -> Situation:
 
 
 def read_lost_key(situation: Situation) -> Situation:
-    """Add `LostKey` to the inputs if the CA's key is missing, and the operator has accepted a new CA."""
+    """If the CA's key is missing, look for it in the backups, or add `LostKey` if the operator accepts a new CA."""
     desired = situation.desired
-    if not situation.content.lacks_newest_key or not desired.get(RotationOptions).accept_new_ca:
+    if not situation.content.lacks_newest_key or not situation.cluster.managed:
         return situation
+    if not desired.get(RotationOptions).accept_new_ca:
+        return read_backed_up_key(situation)
     stored = store_of(situation.cluster).read()
     ways = ways_to_fetch(read_key_sources(situation), situation.cluster.members[0].settings)
     return situation.with_inputs(find_lost_key(situation.state, situation.content, stored, desired.find(Sharing), ways))

@@ -1,4 +1,4 @@
-"""Looks through a cluster's backups for the keys that the controller, or the backup to restore, lacks."""
+"""Looks through a cluster's backups for the keys that the controller lacks, or a backup to restore."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -11,31 +11,38 @@ from nornir_etcd.backups.store import backup_store
 from nornir_etcd.engine.progress import progress_callback
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.exceptions import BackupError, PkiError
-from nornir_etcd.model.backup_keys import ca_files_of, has_any_ca_key, has_apiserver_keys, has_ca_key, has_own_ca_keys
+from nornir_etcd.model.backup_keys import (
+    ca_files_of,
+    has_any_ca_key,
+    has_apiserver_keys,
+    has_ca_key,
+    has_controller_key,
+    has_own_ca_keys,
+)
 from nornir_etcd.model.backup_manifest import BackupManifest, Ca
 from nornir_etcd.model.key_files import SavedKeys, saved_keys
 from nornir_etcd.model.lineage import split_into_lineages
 from nornir_etcd.pki.store_content import StoreContent
-from nornir_etcd.plan.data.saved_cas import cas_at_backup, restored_cas
+from nornir_etcd.plan.data.saved_cas import SavedCas, cas_at_backup, restored_cas
 from nornir_etcd.unknown import Unknown
 
 
 class KeySearch:
-    """The search of one restore. Each backup is downloaded at most once, and only if its manifest promises the keys.
+    """The search of one run. Each backup is downloaded at most once, and only if its manifest promises the keys.
 
     Attributes:
         problems: why backups that may have the keys could not be read.
     """
 
-    def __init__(self, situation: Situation, chosen: BackupManifest | None) -> None:
+    def __init__(self, situation: Situation, chosen: BackupManifest | None = None) -> None:
         self.problems: list[str] = []
         self._situation = situation
         self._chosen = chosen
         self._settings = situation.cluster.members[0].settings
         self._paths = situation.state.members[0].paths
         self._files: dict[str, BackupFiles | None] = {}
-        data = situation.desired.get(UnpackedData)
-        if chosen and (data.files.controller or data.files.hosts):
+        data = situation.desired.find(UnpackedData)
+        if chosen and data and (data.files.controller or data.files.hosts):
             self._files[chosen.backup.manifest] = data.files
 
     @cached_property
@@ -64,19 +71,22 @@ class KeySearch:
         """Return the CAs that the last backup of the lineage names, and so the clients trust; none if it does not."""
         return next((manifest.cas for manifest in reversed(self._lineage()) if manifest.cas), ())
 
-    def find_cas(self, present: StoreContent, used: Sequence[Ca]) -> tuple[BackupManifest, StoreContent] | None:
-        """Return the CAs for the controller, with the backup that has their keys. See `restored_cas`."""
+    def find_cas(self, present: StoreContent, used: Sequence[Ca]) -> SavedCas | None:
+        """Return the CAs for the controller; None if no backup that can be read has their keys. See `restored_cas`."""
+        # As long as the hosts of an adopted cluster have the key, their copy in a backup stays there.
+        members = self._situation.state.members
+        is_on_hosts = any(member.host.has(key) for member in members for key in member.paths.ca_keys.values())
         tried = set()
         for manifest in self._with_ca_keys(present, used):
-            if ca_files_of(manifest) in tried or (files := self._read(manifest)) is None:
+            is_useless = ca_files_of(manifest) in tried or (is_on_hosts and not has_controller_key(manifest))
+            if is_useless or (files := self._read(manifest)) is None:
                 continue
             tried.add(ca_files_of(manifest))
-            # The keys of an adopted cluster's hosts stay there.
-            hosts = files.hosts if self._situation.cluster.managed else {}
+            hosts = {} if is_on_hosts else files.hosts
             by_path = {f"{host}{path}": content for host, own in hosts.items() for path, content in own.items()}
             try:
                 if cas := restored_cas(present, used, files.controller, by_path):
-                    return manifest, cas
+                    return SavedCas(cas, f"backup {manifest.backup.id}")
             except PkiError as error:
                 self.problems.append(f"backup {manifest.backup.id}: {error}")
         return None

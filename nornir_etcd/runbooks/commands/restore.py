@@ -139,7 +139,7 @@ def find_data_to_restore(situation: Situation) -> Situation:
         if unpacked is None:
             return replace(situation, blocked=(Refusal.of("restore.source", error).under(situation.cluster.name),))
         restoration = unpacked  # The hosts have the data, so its backup may be gone.
-    return situation.with_inputs(choose(restoration))
+    return situation.with_inputs(choose(restoration), *filter(None, [situation.desired.get(UnpackedData).cas]))
 
 
 def find_programs(situation: Situation) -> Situation:

@@ -9,7 +9,7 @@ from nornir_etcd.model.fault import Fault
 from nornir_etcd.pki.store_content import Pair, StoreContent
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.data.restore_ca import has_no_certificates, lacks_signing_key
-from nornir_etcd.plan.data.saved_cas import cas_in_file, names_by_key, used_cas
+from nornir_etcd.plan.data.saved_cas import cas_in_file, may_take_keys, names_by_key, used_cas
 from nornir_etcd.runbooks.commands.key_search import KeySearch
 from nornir_etcd.util.escape import printable
 
@@ -31,8 +31,7 @@ def with_cas(situation: Situation, restoration: Restoration, search: KeySearch) 
 def _for_adopted_hosts(situation: Situation, restoration: Restoration, search: KeySearch) -> Restoration:
     """Give a controller without CAs those of the backup's time. If the hosts have others now, `ca_step` takes these."""
     manifest = restoration.manifest or search.reference
-    is_declined = situation.state.members[0].settings.etcd_backup_content == "without-ca-keys"
-    if situation.content.known or is_declined or manifest is None:
+    if situation.content.known or not may_take_keys(situation.state) or manifest is None:
         return restoration
     used = search.used_cas(manifest) or used_cas(situation.state)
     return _taking(situation, restoration, search, situation.content, used) or restoration
@@ -94,11 +93,11 @@ def _taking(
     situation: Situation, restoration: Restoration, search: KeySearch, present: StoreContent, used: Sequence[Ca]
 ) -> Restoration | None:
     """Return the restoration with the CAs from a backup; None if none has them, or they would displace another CA."""
-    match search.find_cas(present, used):
-        case (manifest, cas) if names_by_key(situation.content).keys() <= names_by_key(cas).keys():
-            situation.desired.get(UnpackedData).cas = cas
-            return restoration._replace(cas=tuple(cas.known), cas_from=f"backup {manifest.backup.id}")
-    return None
+    saved = search.find_cas(present, used)
+    if saved is None or names_by_key(situation.content).keys() - names_by_key(saved.content).keys():
+        return None
+    situation.desired.get(UnpackedData).cas = saved
+    return restoration._replace(cas=tuple(saved.content.known), cas_from=saved.source)
 
 
 def _new_ca(folder: StoreContent, used: Sequence[Ca], problems: Sequence[str]) -> Fault:

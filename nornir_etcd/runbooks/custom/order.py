@@ -58,7 +58,13 @@ WORK: Mapping[str, Collection[object]] = {
 }
 """The actions, readings or checks that each name stands for. Names spare `verify` the import of all tasks."""
 
-_PRELIMINARY = {Action.PUT_MANIFEST_BACK, Action.FINISH_DEFRAGMENTATION, Action.RENEW_CA, Action.IMPORT_CAS}
+_PRELIMINARY = {
+    Action.PUT_MANIFEST_BACK,
+    Action.FINISH_DEFRAGMENTATION,
+    Action.RENEW_CA,
+    Action.IMPORT_CAS,
+    Action.RESTORE_CAS,
+}
 """The actions after which a command makes its real plan. They run before the first task that a runbook names."""
 
 

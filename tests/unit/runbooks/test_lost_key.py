@@ -136,12 +136,32 @@ def test_certificates_that_are_due_wait_for_the_new_ca(tmp_path):
         assert_has_new_ca(harness)
 
 
+@pytest.mark.parametrize("lost", ["", "**/ca-key.pem"])
+@pytest.mark.parametrize("words", ["certs renew --force", "certs rotate-ca --force", "nightly --without prove"])
+def test_a_command_that_has_to_sign_takes_the_key_from_a_backup(tmp_path, lost, words):
+    with Harness(tmp_path) as harness:
+        nornir_etcd.backup(harness.nr)
+        store = store_of(harness.cluster)
+        before = store.read().authorities
+        lose(harness, lost)
+        idle = nornir_etcd.certs(harness.nr).clusters[0]
+        assert (idle.plan, idle.refusals, store.read().can_sign) == ([], [], False), "nothing is due"
+        harness.set(**DUE)
+        assert "restore-cas" in harness.cli(*words.split(), "--dry-run").output
+        assert not store.read().can_sign
+        done = harness.cli(*words.split())
+        assert done.code == 0, done.output
+        assert harness.hosts_of("issue-certificate") == ["master-1", "master-2", "master-3"]
+        assert before.items() <= store.read().authorities.items()
+
+
 def test_only_a_backup_with_this_very_key_is_named(tmp_path):
     with Harness(tmp_path) as harness:
         earlier = nornir_etcd.backup(harness.nr).clusters[0].backup.id
         saved = rotate(harness, force=True, **READY).backup.id
         lose(harness)
         nornir_etcd.backup(harness.nr)
+        (harness.workspace / "certs/backup.key").unlink()
         remedy = refusal(nornir_etcd.certs_rotate_ca(harness.nr)).remedy
         assert remedy.startswith(f"backup {saved} has it")
         assert remedy == Mentions("only if the key cannot be recovered", NEW_CA, without=[earlier, "another copy"])
