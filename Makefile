@@ -5,10 +5,11 @@ PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
+AZURITE := $(VENV)/.azurite
 # Without compiled modules, each start of Python compiles this project again, and the tests start it very often.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help setup packages demo demo-down unit test faults bench docs check format lock ranges clean
+.PHONY: help setup packages azurite demo demo-down unit test faults bench docs check format lock ranges clean
 
 help:
 	@echo 'make demo        create three test hosts on this machine and deploy a three-member etcd cluster (as root)'
@@ -20,7 +21,7 @@ help:
 	@echo 'make bench       measure speed and scale, and write docs/project/performance.md (as root; its parts: BENCH=--help)'
 	@echo 'make docs        build the manual into site/; open site/index.html, which needs no network'
 	@echo 'make check       check format, lint, types and layers, and build the manual'
-	@echo 'make lock        update requirements.lock, which pins all packages'
+	@echo 'make lock        update the files that pin all packages (needs npm)'
 	@echo 'make ranges      test the lowest and the newest versions that pyproject.toml allows'
 	@echo 'make clean       delete everything that these commands created in this directory'
 
@@ -37,6 +38,15 @@ $(STAMP): pyproject.toml requirements.lock
 
 packages:
 	@.ci/packages lab
+
+# Azure's emulator, for the tests of az:// stores. It needs Node.js 26 and npm.
+azurite: $(AZURITE)/.installed
+
+$(AZURITE)/.installed: tests/contract/azurite/package-lock.json | setup
+	mkdir -p $(AZURITE)
+	cp tests/contract/azurite/package*.json $(AZURITE)
+	npm ci --prefix $(AZURITE) --ignore-scripts --no-audit --no-fund --loglevel=error
+	@touch $@
 
 demo: setup packages
 	@.ci/demo up
@@ -55,6 +65,7 @@ test: setup
 
 faults: setup
 	@[ '$(PART)' = list ] || .ci/packages tests guests
+	@[ '$(PART)' = list ] || ! command -v npm >/dev/null || $(MAKE) --silent azurite
 	@$(BIN)/python -m tests.parts --part='$(PART)' --again='$(AGAIN)'
 
 # The programs to compare with have an environment of their own: pyinfra needs an older paramiko. So has this one,
@@ -88,6 +99,7 @@ format: setup
 lock:
 	.ci/uv pip compile --universal --python-version 3.15 --upgrade --generate-hashes --no-header --no-annotate --no-emit-index-url --quiet \
 		pyproject.toml --group dev --output-file requirements.lock
+	npm update --prefix tests/contract/azurite --package-lock-only --omit-lockfile-registry-resolved --ignore-scripts --no-audit --no-fund
 
 ranges: setup
 	@.ci/ranges
