@@ -1,6 +1,6 @@
 """`python -m benchmarks.backup_memory MIB STORE [ENDPOINT]` measures the memory for saving and fetching a backup.
 
-It stores random data, encrypted, in a new folder or below s3://BUCKET/PREFIX, and unpacks them again.
+It stores random data, encrypted, in a new folder or below the URL of a store, and unpacks them again.
 """
 
 from __future__ import annotations
@@ -19,8 +19,10 @@ import pyrage
 
 from nornir_etcd.backups.archive import SourceFile, fetch, save_archive
 from nornir_etcd.backups.folder import FolderStore
+from nornir_etcd.backups.store import backup_store
 from nornir_etcd.model.backup_manifest import DATABASE, BackupManifest
-from nornir_etcd.settings.backups import S3
+from nornir_etcd.settings.backups import is_store_url
+from nornir_etcd.settings.defaults import Settings
 
 MIB = 1024 * 1024
 PIECE = 64 * 1024
@@ -29,12 +31,9 @@ PIECE = 64 * 1024
 
 def main(size: int, place: str, endpoint: str | None = None) -> None:
     """Save and fetch a backup of `size` MiB, and print the time and the memory growth of both as JSON."""
-    if place.startswith(S3):
-        from nornir_etcd.backups.s3 import S3Store  # noqa: PLC0415 - its library would count for the folder, too
-
-        store: FolderStore | S3Store = S3Store(place, endpoint)
-    else:
-        store = FolderStore(Path(place))
+    settings = Settings.model_construct(etcd_backup_store=place, etcd_backup_endpoint=endpoint)
+    store = backup_store(settings) if is_store_url(place) else FolderStore(Path(place))
+    store.folders()  # The login and the libraries that it loads do not depend on the size.
     now = datetime.now(tz=UTC)
     numbers = dict.fromkeys(("revision", "last_revision", "compact_revision", "keys", "hash_kv", "quota"), 1)
     facts = {"cluster": "example", "cluster_id": "1", "member": "m1", "etcd_version": "3.5.16", "image": ""}

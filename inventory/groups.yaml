@@ -57,7 +57,7 @@ etcd:
     # etcd_ca_passphrase_file: null  # file with the passphrase of the CA key, 0600; or etcd_ca_passphrase_env
 
     # Backups.
-    # etcd_backup_store: backups  # a folder on this machine, or s3://BUCKET/PREFIX
+    # etcd_backup_store: backups  # a folder on this machine, or a URL: s3://, az://, gs:// or sftp://
     # etcd_backup_recipients: []  # public keys (age1..., ssh-ed25519 ...) that also encrypt the database, with its Secrets
     # Each new backup deletes the older ones that none of these four rules keeps.
     # etcd_backup_keep_last: 7

@@ -163,6 +163,15 @@ ENVIRONMENT: Final = {
     "work too.",
     "AWS_CA_BUNDLE": "A file with the CA of an S3 store whose certificate this machine does not trust.",
     "AWS_DEFAULT_REGION": "The region of the S3 bucket.",
+    "AZURE_STORAGE_ACCOUNT": "The storage account of an `az://` store. `AZURE_STORAGE_ACCOUNT_NAME` works too.",
+    "AZURE_STORAGE_KEY": "The key of that account. `AZURE_STORAGE_ACCOUNT_KEY` works too.",
+    "AZURE_STORAGE_SAS_TOKEN": "Instead of the key: a SAS token that allows reading, writing, deleting and listing.",
+    "AZURE_STORAGE_CONNECTION_STRING": "The account and its credentials in one. Without a key, a token or this, all "
+    "sources of Azure's `DefaultAzureCredential` work.",
+    "GOOGLE_APPLICATION_CREDENTIALS": "A key file for a `gs://` store. All other sources of Google's Application "
+    "Default Credentials work too.",
+    "STORAGE_EMULATOR_HOST": "An emulator of Google Cloud Storage, if `etcd_backup_endpoint` is not set.",
+    "GCSFS_NO_TELEMETRY": "Default: `true`, so that gcsfs sends no usage statistics.",
     "SSH_AUTH_SOCK": "Your SSH agent.",
     "SHELL": "The shell that runs a `ProxyCommand` of your ssh config.",
     "PATH": "Where `ssh`, `cfssl`, Ansible and the etcd for test restores are searched.",

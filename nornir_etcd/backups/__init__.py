@@ -1,4 +1,4 @@
-"""Writes, lists, verifies and prunes backups, and reads snapshots. This package uses neither Nornir nor any host.
+"""Writes, lists, verifies and prunes backups, and reads snapshots. This package connects to no host of a cluster.
 
 A run can be killed at any moment, and a partial backup must never be mistaken for a usable backup. So a file appears in
 a store only when it is complete, and a backup counts only if it has a manifest. The manifest is written last and

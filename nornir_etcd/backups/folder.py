@@ -33,6 +33,7 @@ from typing import BinaryIO, NamedTuple
 
 from nornir_etcd.backups.files import (
     ABANDONED_SECONDS,
+    INCOMPLETE_SUFFIX,
     ReadableFile,
     WritableFile,
     existing_file_error,
@@ -42,7 +43,6 @@ from nornir_etcd.backups.files import (
 from nornir_etcd.exceptions import BackupError, PkiError
 from nornir_etcd.signers import private_files
 
-_INCOMPLETE_SUFFIX = ".incomplete"
 PART_BYTES = 4 * 1024 * 1024
 """Bytes to write and sync in one step. Otherwise a slow disk would have to write everything in the last step's time."""
 RESERVE_BYTES = 64 * 1024 * 1024
@@ -133,7 +133,7 @@ class FolderStore:
     def create(self, path: str) -> int:
         """Create a file under a hidden temporary name, and return its handle. `complete` gives it its final name."""
         target = self._root / path
-        incomplete = target.with_name(f".{target.name}{_INCOMPLETE_SUFFIX}")
+        incomplete = target.with_name(f".{target.name}{INCOMPLETE_SUFFIX}")
         with file_errors(target):
             self._make_folder(target.parent)
             self.remove_abandoned(f"{target.parent.relative_to(self._root)}")
@@ -161,7 +161,7 @@ class FolderStore:
         file, target, _ = self._files[handle]
         with file_errors(target):
             if len(data) >= PART_BYTES:  # The end of an archive and its manifest may use the reserve.
-                _check_reserve(target, len(data))
+                check_reserve(f"{target}", _free_bytes(target.parent), len(data))
             file.write(data)
             file.flush()
             os.fsync(file.fileno())
@@ -204,10 +204,14 @@ class FolderStore:
     def remove_abandoned(self, folder: str) -> None:
         """Remove the incomplete files that interrupted runs left in a folder."""
         with file_errors(self._root / folder):
-            for path in (self._root / folder).glob(f".*{_INCOMPLETE_SUFFIX}"):
+            for path in (self._root / folder).glob(f".*{INCOMPLETE_SUFFIX}"):
                 with suppress(FileNotFoundError):
                     if _is_abandoned(path):
                         path.unlink()
+
+    def space_note(self, removed: str) -> str:  # noqa: ARG002 - as in Store
+        """Return "", because a folder keeps no versions."""
+        return ""
 
     def _make_folder(self, folder: Path) -> None:
         """Create a folder. Make Git ignore the store or the folder if it is new, because backups contain Secrets."""
@@ -273,12 +277,11 @@ def _free_bytes(folder: Path) -> int | None:
     return system.f_bavail * system.f_frsize if system.f_blocks else None
 
 
-def _check_reserve(target: Path, size: int) -> None:
+def check_reserve(target: str, free: int | None, size: int) -> None:
     """Raise BackupError if adding this many bytes to a file would leave less than the reserve."""
-    free = _free_bytes(target.parent)
     if free is not None and free < size + RESERVE_BYTES:
         problem = f"the disk is almost full, and a backup must leave {RESERVE_BYTES // 2**20} MiB free"
-        raise BackupError(f"{target}", found=problem, remedy=NO_SPACE_REMEDY)
+        raise BackupError(target, found=problem, remedy=NO_SPACE_REMEDY)
 
 
 def _names_in(folder: Path, is_listed: Callable[[os.DirEntry[str]], bool]) -> tuple[str, ...]:

@@ -8,28 +8,22 @@ from datetime import UTC, datetime, timedelta
 from io import BytesIO
 from typing import Any
 
+import boto3
+from botocore import exceptions
+from botocore.config import Config
+
 from nornir_etcd.backups.files import (
     ABANDONED_SECONDS,
+    VERSION_DAYS,
     ReadableFile,
     WritableFile,
     existing_file_error,
     missing_file_error,
     read_small,
+    versions_note,
 )
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.settings.backups import S3
-from nornir_etcd.util.installation import install_command
-
-try:
-    import boto3
-    from botocore import exceptions
-    from botocore.config import Config
-except ImportError as _error:
-    raise BackupError(
-        "etcd_backup_store",
-        found="an S3 store needs the package boto3",
-        remedy=f"install it with `{install_command('boto3')}`",
-    ) from _error
 
 PART_BYTES = 8 * 1024 * 1024
 """Size of one part of a multipart upload. S3 requires at least 5 MiB."""
@@ -71,6 +65,7 @@ class S3Store:
         self._endpoint = endpoint
         self._bucket, _, prefix = url.removeprefix(S3).partition("/")
         self._prefix = f"{prefix}/" if prefix else ""
+        self._kept_as_version: set[str] = set()
         # S3-compatible services do not support the checksums that boto3 sends and expects by default. `_body_arguments`
         # sends Content-MD5 instead.
         config = Config(
@@ -143,7 +138,32 @@ class S3Store:
 
     def remove(self, path: str) -> None:
         """Remove an object, if it exists."""
-        self.call("delete_object", Key=self._prefix + path)
+        answer = self.call("delete_object", Key=self._prefix + path)
+        # If versioning is suspended, the marker has the version "null", and replaces an object of that version.
+        if answer.get("DeleteMarker") and answer.get("VersionId") != "null":
+            self._kept_as_version.add(path)
+
+    def space_note(self, removed: str) -> str:
+        """Return a note if the bucket keeps this removed object as a version, and no rule is known to delete it."""
+        if removed not in self._kept_as_version:
+            return ""
+        rules = self._lifecycle_rules()
+        if any(_deletes_versions(rule, self._prefix + removed) for rule in rules or ()):
+            return ""
+        rule = {
+            "Status": "Enabled",
+            "Filter": {"Prefix": self._prefix or f"{removed.partition('/')[0]}/"},
+            "NoncurrentVersionExpiration": {"NoncurrentDays": VERSION_DAYS},
+            "Expiration": {"ExpiredObjectDeleteMarker": True},
+        }
+        return versions_note(self._url, rule, has_read_rules=rules is not None)
+
+    def _lifecycle_rules(self) -> list[Any] | None:
+        """Return the bucket's lifecycle rules; None if they cannot be read, which needs a permission of its own."""
+        try:
+            return list(self.call("get_bucket_lifecycle_configuration").get("Rules", ()))
+        except BackupError as error:
+            return [] if error.found.startswith("NoSuchLifecycleConfiguration") else None
 
     def remove_abandoned(self, folder: str) -> None:
         """Abort old multipart uploads in a folder. They cost money, and do not appear in the list of objects.
@@ -267,6 +287,20 @@ class _ObjectUpload:
         number = len(self._parts) + 1
         answer = self._store.call("upload_part", **self._object, PartNumber=number, **_body_arguments(data))
         self._parts.append({"PartNumber": number, "ETag": answer["ETag"]})
+
+
+def _deletes_versions(rule: dict[str, Any], key: str) -> bool:
+    """Return whether a lifecycle rule deletes the old versions of an object, which has no tags and one version."""
+    conditions = rule.get("Filter", rule)  # Early rules have their prefix at the top.
+    conditions = conditions.get("And", conditions)
+    expiration = rule.get("NoncurrentVersionExpiration", {})
+    return (
+        rule.get("Status") == "Enabled"
+        and "NoncurrentDays" in expiration
+        and not expiration.get("NewerNoncurrentVersions")
+        and key.startswith(conditions.get("Prefix") or "")
+        and not (conditions.get("Tag") or conditions.get("Tags"))
+    )
 
 
 def _body_arguments(data: bytes | bytearray) -> dict[str, Any]:

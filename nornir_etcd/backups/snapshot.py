@@ -21,6 +21,7 @@ from nornir_etcd.backups.stream import CHUNK_BYTES, GIB, Stream, over_limit_erro
 from nornir_etcd.etcd.database import Meta, file_reader, is_etcd_database, read_meta
 from nornir_etcd.exceptions import BackupDamaged, BackupError
 from nornir_etcd.model.backup_manifest import KEY_ARCHIVE
+from nornir_etcd.settings.backups import is_store_url
 from nornir_etcd.util.textfile import similar_file_hint
 
 MAX_DATABASE_BYTES = 128 * GIB
@@ -89,6 +90,9 @@ def file_status(path: Path) -> os.stat_result:
         try:
             return path.stat()
         except FileNotFoundError:
+            if is_store_url(start := f"{str(path).partition('/')[0]}//"):  # The rest of the URL may contain a secret.
+                remedy = "set etcd_backup_store to the store's URL and name a backup by its ID, or download the file"
+                raise BackupError(f"{start}...", expected="a local file", found="a URL", remedy=remedy) from None
             raise BackupError(str(path.absolute()), found=f"no such file{similar_file_hint(path)}") from None
 
 

@@ -186,7 +186,7 @@ def verify_snapshot(
 
 
 def prune_store(stored: ClusterStore, *, dry_run: bool = False) -> Iterator[str]:
-    """Remove a cluster's expired backups and the leftovers of interrupted runs. Yield each removed file's path.
+    """Remove a cluster's expired backups and the leftovers of interrupted runs. Yield their paths in the store.
 
     Raises:
         BackupError: the store does not work.
@@ -194,5 +194,4 @@ def prune_store(stored: ClusterStore, *, dry_run: bool = False) -> Iterator[str]
     if not dry_run:
         stored.store.remove_abandoned(stored.cluster)
     keep = retention.RetentionPolicy.from_settings(stored.settings)
-    for path in retention.prune_backups(stored.store, stored.cluster, keep, dry_run=dry_run):
-        yield f"{stored.store.place}/{path}"
+    yield from retention.prune_backups(stored.store, stored.cluster, keep, dry_run=dry_run)

@@ -21,7 +21,7 @@ from nornir_etcd.report.figures import duration
 from nornir_etcd.report.model import BackupReport
 from nornir_etcd.report.usage.encryption import secrets_text
 from nornir_etcd.settings import Settings
-from nornir_etcd.settings.backups import S3
+from nornir_etcd.settings.backups import is_store_url
 from nornir_etcd.unknown import Maybe, Unknown
 
 STORE_WAIT_SECONDS = 5.0
@@ -50,7 +50,7 @@ class StorePool:
     def lent(self, settings: Settings, cluster: str) -> Iterator[Store]:
         """Yield a store for the exclusive use of one cluster. Unless the block raises, the pool keeps the store."""
         root = Path(settings.etcd_backup_store).absolute()
-        is_folder = not settings.etcd_backup_store.startswith(S3)
+        is_folder = not is_store_url(settings.etcd_backup_store)
         if is_folder and self._workspace and is_local(root / cluster, self._workspace):
             yield FolderStore(root)
             return

@@ -219,10 +219,12 @@ class Settings(BaseModel):
     compact, it waits for 15 minutes without a compaction. A retention in time adds that time and one interval."""
     # The settings for the retention of backups are named after restic's `forget --keep-...`.
     etcd_backup_store: Annotated[str, BeforeValidator(backups.backup_location)] = "backups"
-    """Where backups are stored: a folder on the controller, or `s3://BUCKET/PREFIX`."""
+    """Where backups are stored: a folder on the controller, `s3://BUCKET/PREFIX`, `az://CONTAINER/PREFIX`,
+    `gs://BUCKET/PREFIX` or `sftp://USER@HOST:PORT/FOLDER`."""
     etcd_backup_endpoint: Annotated[str, BeforeValidator(backups.store_url)] | None = None
-    """URL of an S3 store other than Amazon's, such as `https://minio.example.com:9000`. The bucket stays in
-    etcd_backup_store. Credentials do not belong in the URL: set `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`."""
+    """URL of the server that has the bucket, such as `https://minio.example.com:9000` for an S3 store other than
+    Amazon's, or `https://ACCOUNT.blob.core.windows.net` for Azure. The bucket stays in etcd_backup_store. Credentials
+    do not belong in the URL: pass them in the cloud's own environment variables."""
     etcd_backup_recipients: Annotated[tuple[str, ...], BeforeValidator(backups.recipients)] = ()
     """Public keys for which whole backups are encrypted: age (`age1...`) or SSH (`ssh-ed25519 ...`). Without one, only
     the CAs and the hosts' files are encrypted, and the database with every Secret of Kubernetes is not."""
@@ -298,3 +300,16 @@ class Settings(BaseModel):
     """Where the member serves `/metrics` besides loopback, on port 2381 and without TLS. `member`: at etcd_address.
     `all`: at all IPv4 and IPv6 addresses. Or an IP address of the host; `127.0.0.1` means only loopback. Default: only
     loopback, and an adopted cluster keeps what it has."""
+
+    _ssh_config: str | None = None
+
+    @property
+    def ssh_config(self) -> str | None:
+        """The ssh config file in Nornir's configuration, for an SFTP store; None if it is the user's own."""
+        return self._ssh_config
+
+    def with_ssh_config(self, path: str) -> Settings:
+        """Return a copy with this ssh config file."""
+        settings = self.model_copy()
+        settings._ssh_config = path  # noqa: SLF001 - of its own class
+        return settings

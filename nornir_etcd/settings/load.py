@@ -11,7 +11,7 @@ from pydantic import ValidationError
 
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.settings import rules, values
-from nornir_etcd.settings.backups import S3
+from nornir_etcd.settings.backups import is_store_url
 from nornir_etcd.settings.defaults import Settings
 from nornir_etcd.settings.layers import DEFAULTS, HostVariables, Variables, intended_variable, nearest_hint
 from nornir_etcd.settings.problems import InvalidValue, VariableProblem, problem_lines, short_repr, shown_value
@@ -25,6 +25,8 @@ RENAMED_VARIABLES = {"etcd_snapshot_dir": "etcd_backup_store", "etcd_snapshot_ke
 """Variables that stored inventories may have, and their names today. Such a variable applies if today's is not set."""
 WORKSPACE = "nornir_etcd_workspace"
 """The key in the inventory's defaults that holds the workspace's folder. The default is the working directory."""
+SSH_CONFIG = "nornir_etcd_ssh_config"
+"""The key in the inventory's defaults that holds `ssh.config_file` of Nornir's configuration, if that is set."""
 CONTROLLER_PATHS = (
     "generate_certs_dir",
     "cfssl_dir",
@@ -155,12 +157,14 @@ def _check_host(host: HostVariables, overrides: Mapping[str, str]) -> HostSettin
     sources = {name: variables.source(name) for name in NAMES}
     if WORKSPACE in variables:
         settings = _anchor_paths(settings, str(variables.raw(WORKSPACE)))
+    if SSH_CONFIG in variables:
+        settings = settings.with_ssh_config(str(variables.raw(SSH_CONFIG)))
     return HostSettings(settings, faulty, sources, problems, tuple(advice))
 
 
 def _anchor_paths(settings: Settings, folder: str) -> Settings:
     """Return a copy of the settings in which the controller's relative paths begin at `folder`."""
-    paths = {name: path for name in CONTROLLER_PATHS if (path := getattr(settings, name)) and not path.startswith(S3)}
+    paths = {name: path for name in CONTROLLER_PATHS if (path := getattr(settings, name)) and not is_store_url(path)}
     return settings.model_copy(update={name: posixpath.join(folder, path) for name, path in paths.items()})
 
 

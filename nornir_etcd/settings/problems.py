@@ -10,13 +10,21 @@ from nornir_etcd.util.escape import printable
 _MAX_NAME_LENGTH = 100
 
 
-_PRIVATE_KEY = r"(?i)(AGE-SECRET-KEY-)\w+"
-"""A pattern for a private age key, such as one pasted instead of a public key. Messages must never show it."""
+_SECRETS = (
+    r"(?i)(AGE-SECRET-KEY-)\w+",
+    r"(?s)(:/{1,2}[^/:\[]{0,256}:).{0,1024}(?=@)",
+    r"(?s)(:/[^?]{0,1024}\?).+",
+    r"(?i)((?:AccountKey|SharedAccessSignature|\bsig)=)[^;]+",
+)
+"""Patterns for what messages must never show: a private age key, the password or the token in a URL, and the key in a
+connection string of Azure. The first group stays."""
 
 
 class _RedactingRepr(reprlib.Repr):
     def repr_str(self, x: str, level: int) -> str:
-        return super().repr_str(re.sub(_PRIVATE_KEY, r"\1...", x), level)
+        for secret in _SECRETS:
+            x = re.sub(secret, r"\1...", x)
+        return super().repr_str(x, level)
 
     def repr_int(self, x: int, level: int) -> str:
         str(x)  # This raises ValueError if x is too long, for which Python would show a memory address.
@@ -49,7 +57,7 @@ class InvalidValue(ValueError):
 
 
 def short_repr(value: object) -> str:
-    """Return a short, one-line repr of any value for a message, with private age keys hidden."""
+    """Return a short, one-line repr of any value for a message, with secrets hidden."""
     try:
         return " ".join(_REPR.repr(value).split())
     except ValueError, RecursionError:  # An integer is too long to convert, or a list contains itself.

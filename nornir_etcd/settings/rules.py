@@ -15,7 +15,7 @@ from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.flag_values import MODE, RETENTION, never_compacts
 from nornir_etcd.etcd.flags import tls_min_conflicts
 from nornir_etcd.settings.addresses import image_tag, parse_ip
-from nornir_etcd.settings.backups import S3
+from nornir_etcd.settings.backups import S3, is_store_url
 
 if TYPE_CHECKING:
     from nornir_etcd.settings.defaults import Settings
@@ -79,7 +79,7 @@ def recommendations(settings: Settings) -> Problems:
         fault = f"expected a number of revisions for {RETENTION}, found {settings.etcd_extra_args[RETENTION]}"
         yield ("etcd_extra_args",), f"{fault}, so etcd never compacts; write a number, or set {MODE} to periodic"
     store = settings.etcd_backup_store
-    if settings.etcd_backup_endpoint and not store.startswith((S3, "/")):
+    if settings.etcd_backup_endpoint and not store.startswith("/") and not is_store_url(store):
         text = f"{store!r} is a folder on the controller, so etcd_backup_endpoint is not used; write {S3}BUCKET/PREFIX"
         yield ("etcd_backup_store", "etcd_backup_endpoint"), text
 

@@ -1,4 +1,4 @@
-"""Backups in S3: rclone's server and moto's, and stores that fail."""
+"""What is special about S3, and S3 stores that fail. `test_stores.py` has what holds for every store."""
 
 from __future__ import annotations
 
@@ -8,31 +8,33 @@ import signal
 import socket
 import socketserver
 import subprocess
-import sys
 import threading
 import time
 from contextlib import closing, contextmanager, suppress
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import pytest
 
 from nornir_etcd.backups import s3
-from nornir_etcd.backups.archive import SourceFile, fetch, save_archive, verify_archive
+from nornir_etcd.backups.archive import SourceFile, save_archive, verify_archive
 from nornir_etcd.backups.catalogue import (
     list_complete_backups,
-    read_backup_history,
-    read_backup_manifest,
-    save_start_record,
 )
-from nornir_etcd.backups.retention import RetentionPolicy, prune_backups
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.backup_manifest import DATABASE
-from nornir_etcd.model.lineage import CurrentData
-from tests.contract.object_stores import BUCKET, KEY, KEY_ID, LIFETIME, Rclone, moto, rclone
-from tests.unit.backups.samples import database, key_file, manifest, stored
-from tests.unit.program import ROOT
+from tests.contract.object_stores import (
+    BUCKET,
+    KEY,
+    Rclone,
+    moto,
+    rclone,
+    scripted,
+    use_test_credentials,
+)
+from tests.mentions import Mentions
+from tests.unit.backups.samples import database, manifest, stored
+from tests.unit.program import PROGRAM
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -46,8 +48,7 @@ SMALL = 16 * 1024
 
 @pytest.fixture(autouse=True)
 def _credentials(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("AWS_ACCESS_KEY_ID", KEY_ID)
-    monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", KEY)
+    use_test_credentials(monkeypatch)
     monkeypatch.setattr(s3, "MAX_ATTEMPTS", 2)
 
 
@@ -57,55 +58,12 @@ def server(tmp_path: Path) -> Iterator[Rclone]:
         yield started
 
 
-@pytest.fixture(params=["rclone", "moto"])
-def url(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
-    """The URL of each server."""
-    if request.param == "rclone":
-        with rclone(tmp_path / "rclone") as started:
-            yield started.url
-    else:
-        with moto() as address:
-            store(address)._client.create_bucket(Bucket=BUCKET)
-            yield address
-
-
 def store(url: str, path: str = f"{BUCKET}/some/prefix") -> s3.S3Store:
     return s3.S3Store(f"s3://{path}", url)
 
 
 def silent(_: int) -> None:
     """Show no progress."""
-
-
-def test_another_controller_sees_the_line_and_the_restore_that_continues_it(url: str) -> None:
-    place = store(url)
-    restored = CurrentData("cd", frozenset(), revision=2)
-    for hours, revision in enumerate((50, 1, 1, 1)):
-        save_archive(place, manifest(hours, revision=revision, last_revision=revision), [], ())
-    former, first, _, last = list_complete_backups(place, "east")
-    save_start_record(place, "east", read_backup_history(place, "east").start("cd", ()))
-    list(prune_backups(place, "east", RetentionPolicy(last=1, hourly=0, daily=0, weekly=0)))
-    assert list_complete_backups(place, "east") == (former, first, last)
-    history = read_backup_history(store(url), "east")
-    assert ([gap.after for gap in history.breaks], history.breaks_for(restored)) == ([former.id], ())
-
-
-def test_what_is_stored_comes_back(url: str, tmp_path: Path) -> None:
-    place = store(url)
-    content = database(LARGE)
-    assert (list_complete_backups(place, "east"), place.folders()) == ((), ())
-    stored(place, [key_file(tmp_path / "key")], content=content)
-    stored(place, hours=1)
-    first, second = list_complete_backups(place, "east")
-    files = fetch(place, read_backup_manifest(place, first), tmp_path / "key", tmp_path / "out", silent)
-    assert files[DATABASE].read_bytes() == content
-    assert place.folders() == ("east",)
-    for recipients in ([], [key_file(tmp_path / "key")]):
-        with pytest.raises(BackupError, match="the file already exists"):
-            stored(place, recipients)
-    assert len(list(place.names("east"))) == 4
-    assert len(list(prune_backups(place, "east", RetentionPolicy(1, 0, 0, 0)))) == 2
-    assert list_complete_backups(place, "east") == (second,)
 
 
 def test_a_bucket_with_object_lock_takes_backups() -> None:
@@ -262,7 +220,8 @@ def refused(place: s3.S3Store, *expected: str) -> None:
     ],
 )
 def test_errors_of_a_store_name_the_remedy(status: int, code: str, remedy: str) -> None:
-    with answering(status, f"<Error><Code>{code}</Code><Message>no</Message></Error>" if code else "oops") as url:
+    body = f"<Error><Code>{code}</Code><Message>no</Message></Error>" if code else "oops"
+    with scripted(lambda *_: (status, {}, body)) as url:
         refused(store(url), code, remedy)
 
 
@@ -297,34 +256,57 @@ def slowed(port: int) -> Iterator[int]:
             thread.join()
 
 
-@contextmanager
-def answering(status: int, body: str) -> Iterator[str]:
-    """Run a server that gives the same answer to every request: no real one can be made to give these."""
-
-    class Handler(BaseHTTPRequestHandler):
-        def do_GET(self) -> None:
-            self.send_response(status)
-            self.send_header("Content-Length", str(len(body)))
-            self.end_headers()
-            self.wfile.write(body.encode())
-
-        def log_message(self, *_: Any) -> None:
-            """Print nothing."""
-
-    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
-        thread = threading.Thread(target=server.serve_forever)
-        thread.start()
-        try:
-            yield f"http://127.0.0.1:{server.server_port}"
-        finally:
-            server.shutdown()
-            thread.join()
+def versioned(address: str, path: str = f"{BUCKET}/some/prefix") -> s3.S3Store:
+    place = store(address, path)
+    place._client.create_bucket(Bucket=BUCKET)
+    place._client.put_bucket_versioning(Bucket=BUCKET, VersioningConfiguration={"Status": "Enabled"})
+    return place
 
 
-@pytest.mark.long
-def test_a_large_database_takes_little_memory(server: Rclone) -> None:
-    """Measured with 2 GiB in docs/project/performance.md."""
-    words = ["-m", "benchmarks.backup_memory", "96", f"s3://{BUCKET}/some", server.url]
-    done = subprocess.run([sys.executable, *words], cwd=ROOT, check=True, timeout=LIFETIME, capture_output=True)  # noqa: S603 - our own
-    figures = json.loads(done.stdout)
-    assert max(figures["save"]["MiB"], figures["fetch"]["MiB"]) < 64, figures
+def note_after_removal(place: s3.S3Store) -> str:
+    place.put("east/file", b"data")
+    place.remove("east/file")
+    return place.space_note("east/file")
+
+
+@pytest.mark.parametrize(("path", "prefix"), [(f"{BUCKET}/some", "some/"), (BUCKET, "east/")])
+def test_a_bucket_with_versions_gets_a_note_until_it_has_the_rule_in_that_note(path: str, prefix: str) -> None:
+    with moto() as address:
+        place = versioned(address, path)
+        note = note_after_removal(place)
+        assert note == Mentions(place.place, "freed no space")
+        rule = json.loads(note[note.index("{") :])
+        assert rule["Filter"] == {"Prefix": prefix}
+        for change in ({"Status": "Disabled"}, {"Filter": {"Prefix": "other/"}}, {}):
+            place._client.put_bucket_lifecycle_configuration(
+                Bucket=BUCKET, LifecycleConfiguration={"Rules": [rule | change]}
+            )
+            assert note_after_removal(place) == (note if change else "")
+
+
+def test_the_note_on_versions_needs_no_permission_to_read_the_rules() -> None:
+    def answer(method: str, _: str) -> tuple[int, dict[str, str], str]:
+        if method == "GET":
+            return 403, {}, "<Error><Code>AccessDenied</Code></Error>"
+        return 200, {"x-amz-delete-marker": "true", "x-amz-version-id": "3"}, ""
+
+    with scripted(answer) as url:
+        assert note_after_removal(store(url)) == Mentions("freed no space", "unless a rule", "NoncurrentDays")
+
+
+def test_prune_reports_once_that_a_bucket_with_versions_has_freed_nothing(tmp_path: Path) -> None:
+    (tmp_path / "hosts.yaml").write_text("node-1: {hostname: 127.0.0.1, groups: [etcd]}")
+    (tmp_path / "config.yaml").write_text("inventory: {plugin: SimpleInventory}")
+    with moto() as address:
+        place = versioned(address)
+        data = {f"etcd_backup_keep_{period}": 0 for period in ("hourly", "daily", "weekly")}
+        data |= {"etcd_backup_keep_last": 1, "etcd_backup_store": place.place, "etcd_backup_endpoint": address}
+        (tmp_path / "groups.yaml").write_text(json.dumps({"etcd": {"data": {"deploy_name": "east", **data}}}))
+        for hours in range(3):
+            stored(place, hours=hours)
+        notes = []
+        for options in (["--dry-run"], [], []):
+            argv = [PROGRAM, "backup", "prune", *options]
+            done = subprocess.run(argv, cwd=tmp_path, check=True, timeout=LIFETIME, capture_output=True, text=True)
+            notes.append((done.stdout + done.stderr).count("freed no space"))
+    assert notes == [0, 1, 0]

@@ -21,7 +21,7 @@ from nornir_etcd.etcd_client.snapshot import snapshot_chunks
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.figures import size as size_text
-from nornir_etcd.settings.backups import S3
+from nornir_etcd.settings.backups import is_store_url
 from nornir_etcd.signers.private_files import SNAPSHOTS, write_gitignore
 
 if TYPE_CHECKING:
@@ -99,8 +99,8 @@ def save_snapshot(task: Task, cluster: Cluster, *, dry_run: bool | None = None) 
     """Save a snapshot of the host's member in the folder for backups (etcd_backup_store).
 
     The file is like that of `etcdctl snapshot save`: `nornir-etcd restore --file` and etcd's own tools restore it. A
-    backup (`save_backup`) can do more: it may be in S3 and encrypted, with certificates and manifests. Of the cluster's
-    snapshots, etcd_backup_keep_last are kept.
+    backup (`save_backup`) can do more: it may be remote and encrypted, with certificates and manifests. Of the
+    cluster's snapshots, etcd_backup_keep_last are kept.
 
     Args:
         task: the Nornir task.
@@ -118,7 +118,7 @@ def save_snapshot(task: Task, cluster: Cluster, *, dry_run: bool | None = None) 
     """
     member = cluster.member(task.host.name)
     settings = member.settings
-    if settings.etcd_backup_store.startswith(S3):
+    if is_store_url(settings.etcd_backup_store):
         expected = "a folder on the controller for snapshots"
         remedy = "set another one, or use the task save_backup"
         raise BackupError("etcd_backup_store", expected=expected, found=settings.etcd_backup_store, remedy=remedy)

@@ -49,8 +49,11 @@ def prune_backups(config: Path, settings: list[str] | None, *, dry_run: bool) ->
     on_interrupt("run the same command again: it removes the rest")
     for stored in stores:
         with reporter.continue_on_error():
+            path = ""
             for path in prune_store(stored, dry_run=dry_run):
-                prompts.print_line(f"{'would remove' if dry_run else 'removed'} {path}")
+                prompts.print_line(f"{'would remove' if dry_run else 'removed'} {stored.store.place}/{path}")
+            if path and not dry_run and (note := stored.store.space_note(path)):
+                prompts.print_line(f"{stored.cluster}: {note}")
     raise SystemExit(reporter.code)
 
 

@@ -41,6 +41,11 @@ SSH = "ssh-ed25519 AAAA" + "C" * 64
         ("etcd_waivers", "[{code: cert, reason: known}]", (("cert", "*", "known", None),)),
         *(("etcd_backup_store", text, "s3://bucket/A") for text in ("S3://bucket/A/", "s3a://bucket/A")),
         *(("etcd_backup_store", text, "/mnt/a b") for text in ("file:///mnt/a%20b", "file://localhost/mnt/a b")),
+        *(("etcd_backup_store", text, "gs://my_bucket/A") for text in ("gcs://my_bucket/A/", "GS://my_bucket/./A")),
+        *(
+            ("etcd_backup_store", f"{url}/", url)
+            for url in ("az://etcd", "sftp://NAS/~", "sftp://me@example.com@nas:2222/srv/etcd", "sftp://[fd00::1]:22/a")
+        ),
         ("etcd_backup_store", "./nas:/export", "nas:/export"),
         ("etcd_backup_store", "backups/12:00", "backups/12:00"),
     ],
@@ -65,6 +70,9 @@ def test_a_threshold_with_a_unit_counts_as_the_default_if_it_is_the_same() -> No
     assert load(etcd_fragmentation_warning_bytes="200Mi").etcd_fragmentation_warning_percent == 0
 
 
+BAD_SFTP_URLS = ("sftp://nas", "sftp://nas:etcd", "sftp://nas:70000/a", "sftp://-oX/a", "sftp://nas/a/../b")
+
+
 @pytest.mark.parametrize(
     ("name", "text", "expected"),
     [
@@ -78,6 +86,21 @@ def test_a_threshold_with_a_unit_counts_as_the_default_if_it_is_the_same() -> No
         ("etcd_extra_args", "{a: b, a: c}", Mentions("line 1, column 8", 'duplicate key "a"')),
         ("registry", "harbor.example.com/team", Mentions("a path belongs in registry_project")),
         ("etcd_backup_store", "s3:/bucket", Mentions("write s3:// with two slashes")),
+        ("etcd_backup_store", "sftp:nas:/etcd", Mentions("write sftp:// with two slashes")),
+        ("etcd_backup_store", "me@nas:etcd", Mentions("write sftp://USER@HOST/FOLDER")),
+        *(("etcd_backup_store", url, Mentions("sftp://USER@HOST:PORT/FOLDER")) for url in BAD_SFTP_URLS),
+        ("etcd_backup_store", "az://account.blob.core.windows.net/etcd", Mentions("URL in etcd_backup_endpoint")),
+        ("etcd_backup_store", "abfss://etcd@account.dfs.core.windows.net", Mentions("write az://CONTAINER/PREFIX")),
+        *(
+            ("etcd_backup_store", f"sftp://me:{password}@nas/etcd", Mentions("log in with a key", without="HIDDEN"))
+            for password in ("HIDDEN", "12/HIDDEN", "a@HIDDEN:b", "a?HIDDEN", "HIDDEN?a")
+        ),
+        *(
+            (name, text, Mentions("expected", without="HIDDEN"))
+            for name in ("etcd_backup_store", "etcd_backup_endpoint")
+            for text in ("az://etcd?sv=1&sig=HIDDEN", "https://a.example.com/?sig=HIDDEN", "https://me:HIDDEN@a/b")
+        ),
+        ("etcd_backup_endpoint", "AccountName=a;AccountKey=HIDDEN==", Mentions("a URL", without="HIDDEN")),
     ],
 )
 def test_a_refusal_says_how_to_write_it(name: str, text: str, expected: Mentions) -> None:
