@@ -1,5 +1,6 @@
 """Stores backups in a bucket of Google Cloud Storage."""
 
+import logging
 import os
 from contextlib import suppress
 from datetime import datetime, timedelta
@@ -22,6 +23,9 @@ _CREDENTIALS_REMEDY = (
 _ACCESS_REMEDY = "allow listing, reading, creating and deleting the bucket's objects (the role Storage Object User)"
 _VERSION_CONDITIONS = frozenset({"age", "daysSinceNoncurrentTime", "isLive", "matchesPrefix", "matchesStorageClass"})
 """The conditions of a lifecycle rule that a removed backup meets in time. It never gets newer versions, for example."""
+
+# gcsfs logs the URL of an upload, with which anyone can write to that file. GCSFS_DEBUG still shows its log.
+logging.getLogger("gcsfs").propagate = False
 
 
 class GoogleStore(CloudStore):

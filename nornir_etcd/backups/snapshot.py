@@ -90,7 +90,8 @@ def file_status(path: Path) -> os.stat_result:
         try:
             return path.stat()
         except FileNotFoundError:
-            if is_store_url(start := f"{str(path).partition('/')[0]}//"):  # The rest of the URL may contain a secret.
+            # As a path, a URL has lost a slash, and may have got a folder in front. Its rest may contain a secret.
+            if start := next(filter(is_store_url, (f"{part}//" for part in path.parts)), None):
                 remedy = "set etcd_backup_store to the store's URL and name a backup by its ID, or download the file"
                 raise BackupError(f"{start}...", expected="a local file", found="a URL", remedy=remedy) from None
             raise BackupError(str(path.absolute()), found=f"no such file{similar_file_hint(path)}") from None

@@ -26,6 +26,8 @@ from nornir_etcd.unknown import Maybe, Unknown
 
 STORE_WAIT_SECONDS = 5.0
 """Seconds to wait for the backup store after the hosts have answered."""
+LOGIN_WAIT_SECONDS = 15.0
+"""Further seconds for a remote store. Its library may first try several sources of credentials, or start `az`."""
 MAX_IDLE_STORES = 16
 BUSY_STORE_WAIT_SECONDS = 1.0
 """Seconds for which a cluster waits for a store that is in use, before the cluster opens the store a second time."""
@@ -94,12 +96,11 @@ def start_reading_backups(
             return None if isinstance(error.__cause__, PermissionError) and not needed else Unknown(str(error))
 
     def answer() -> Maybe[NewestBackups] | None:
+        seconds = STORE_WAIT_SECONDS + (LOGIN_WAIT_SECONDS if is_store_url(settings.etcd_backup_store) else 0)
         try:
-            return answers.get(timeout=STORE_WAIT_SECONDS)
+            return answers.get(timeout=seconds)
         except Empty:
-            return Unknown(
-                f"{settings.etcd_backup_store}: the backup store did not answer within {STORE_WAIT_SECONDS:g} s"
-            )
+            return Unknown(f"{settings.etcd_backup_store}: the backup store did not answer within {seconds:g} s")
 
     # The thread is a daemon, because a pool's thread would keep the program from exiting if the store hangs.
     Thread(target=lambda: answers.put(read()), daemon=True, name="backups").start()

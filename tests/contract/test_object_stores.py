@@ -26,6 +26,7 @@ from nornir_etcd.model.backup_manifest import DATABASE
 from tests.contract.object_stores import (
     BUCKET,
     KEY,
+    LIFETIME,
     Rclone,
     moto,
     rclone,
@@ -307,6 +308,6 @@ def test_prune_reports_once_that_a_bucket_with_versions_has_freed_nothing(tmp_pa
         notes = []
         for options in (["--dry-run"], [], []):
             argv = [PROGRAM, "backup", "prune", *options]
-            done = subprocess.run(argv, cwd=tmp_path, check=True, timeout=LIFETIME, capture_output=True, text=True)
+            done = subprocess.run(argv, cwd=tmp_path, check=True, timeout=LIFETIME, capture_output=True, text=True)  # noqa: S603 - our own
             notes.append((done.stdout + done.stderr).count("freed no space"))
     assert notes == [0, 1, 0]

@@ -19,7 +19,7 @@ from nornir_etcd.exceptions import BackupError
 from tests.contract.ssh.conftest import execute
 from tests.contract.ssh.sftp_server import SUBSYSTEM, become_user_of
 from tests.mentions import Mentions
-from tests.unit.backups.samples import stored
+from tests.unit.backups.samples import database, stored
 from tests.unit.program import PROGRAM
 
 if TYPE_CHECKING:
@@ -146,7 +146,7 @@ def test_a_folder_that_may_not_be_listed_is_an_error(start: Start) -> None:
 
 def test_a_server_without_extensions_takes_backups(start: Start) -> None:
     _, store = start(f"{SUBSYSTEM} -P fsync,statvfs,posix-rename")
-    stored(store, content=os.urandom(folder.PART_BYTES * 2))
+    stored(store, content=database(folder.PART_BYTES * 2))
     for content in (b"1", b"2"):
         store.put("east/record", content)
     assert (store.room("east"), store.read("east/record")) == (None, b"2")
@@ -155,7 +155,7 @@ def test_a_server_without_extensions_takes_backups(start: Start) -> None:
 def test_a_backup_does_not_fill_the_servers_disk(start: Start, monkeypatch: pytest.MonkeyPatch) -> None:
     _, store = start()
     monkeypatch.setattr(folder, "RESERVE_BYTES", 2 * store.room("east"))
-    assert error_of(lambda: stored(store, content=os.urandom(folder.PART_BYTES * 2))) == Mentions("almost full")
+    assert error_of(lambda: stored(store, content=database(folder.PART_BYTES * 2))) == Mentions("almost full")
 
 
 @pytest.mark.parametrize("line", ["# no subsystem", "Subsystem sftp /bin/cat >/dev/null; true"])

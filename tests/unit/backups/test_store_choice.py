@@ -28,5 +28,5 @@ def test_a_missing_extra_names_the_command_that_installs_it(
 @pytest.mark.parametrize("url", ["s3://bucket/a", "az://etcd/a?sig=HIDDEN", "gs://bucket", "sftp://me:HIDDEN@nas/a"])
 def test_a_url_in_place_of_a_snapshot_file_leads_to_the_setting(url: str) -> None:
     with pytest.raises(BackupError) as caught:
-        file_status(Path(url))
+        file_status(Path(url).absolute())
     assert str(caught.value) == Mentions("etcd_backup_store", without="HIDDEN")
