@@ -308,8 +308,6 @@ class Settings(BaseModel):
         """The ssh config file in Nornir's configuration, for an SFTP store; None if it is the user's own."""
         return self._ssh_config
 
-    def with_ssh_config(self, path: str) -> Settings:
-        """Return a copy with this ssh config file."""
-        settings = self.model_copy()
-        settings._ssh_config = path  # noqa: SLF001 - of its own class
-        return settings
+    def set_ssh_config(self, path: str) -> None:
+        """Set that file while the settings are loaded. It is no field, because it is no variable of the inventory."""
+        self._ssh_config = path

@@ -158,7 +158,8 @@ def _check_host(host: HostVariables, overrides: Mapping[str, str]) -> HostSettin
     if WORKSPACE in variables:
         settings = _anchor_paths(settings, str(variables.raw(WORKSPACE)))
     if SSH_CONFIG in variables:
-        settings = settings.with_ssh_config(str(variables.raw(SSH_CONFIG)))
+        settings = settings.model_copy()
+        settings.set_ssh_config(str(variables.raw(SSH_CONFIG)))
     return HostSettings(settings, faulty, sources, problems, tuple(advice))
 
 
