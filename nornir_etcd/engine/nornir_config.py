@@ -16,9 +16,10 @@ from nornir_etcd.engine.groups import check_groups
 from nornir_etcd.engine.inventory import WholeInventory
 from nornir_etcd.engine.inventory_files import KINDS, check_files
 from nornir_etcd.exceptions import InventoryError, one_line
-from nornir_etcd.settings.load import WORKSPACE
+from nornir_etcd.settings.load import SSH_CONFIG, WORKSPACE
 from nornir_etcd.settings.problems import short_repr
 from nornir_etcd.spelling import current_options
+from nornir_etcd.ssh.options import DEFAULT_SSH_CONFIG
 from nornir_etcd.util import textfile, yaml_document
 from nornir_etcd.util.installation import NEW_WORKSPACE_REMEDY
 from nornir_etcd.util.quantities import int_if_whole, parse_number
@@ -143,3 +144,5 @@ def _anchor_paths(nr: Nornir, folder: Path) -> None:
             if (options := level.connection_options.get(kind)) and (extras := options.extras):
                 options.extras = extras | {name: anchored(extras[name]) for name in names if name in extras}
     nr.config.ssh.config_file = anchored(nr.config.ssh.config_file)  # type: ignore[assignment]  # it stays text
+    if nr.config.ssh.config_file not in {None, "", DEFAULT_SSH_CONFIG}:
+        inventory.defaults.data[SSH_CONFIG] = nr.config.ssh.config_file
