@@ -200,6 +200,8 @@ def store_backup(job: BackupJob, tell: Callable[[int, int], None], *, accept_new
     state = cluster_state(cluster, compared.added_to(observation) if compared else observation)
     record = new_record(state, manifest.created_at)
     removed, problems = ((), ()) if cluster.is_retiring else _prune(store, cluster.name, policy, record)
+    if removed and (note := store.space_note(removed[-1])):
+        notes.append(f"{cluster.name}: {note}")
     saved = SavedBackup(manifest, store.place, (*notes, *problems), removed, cluster.has_mutual_tls, problems)
     return Result(task.host, changed=True, diff=saved.diff, result=saved)
 
