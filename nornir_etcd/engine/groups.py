@@ -30,9 +30,9 @@ def member_group(inventory: Inventory) -> str:
     """
     variables: object = inventory.defaults.data
     name = variables.get(MEMBER_GROUP, DEFAULT_GROUP) if isinstance(variables, Mapping) else DEFAULT_GROUP
-    if not isinstance(name, str) or not name:
+    if not isinstance(name, str) or not name.strip():
         raise InventoryError(f"defaults: {MEMBER_GROUP}: expected the name of a group, found {short_repr(name)}")
-    return name
+    return name.strip()
 
 
 def member_hosts(inventory: Inventory) -> dict[str, Host]:

@@ -37,7 +37,7 @@ def passwords_of(host: Host) -> dict[str, Any]:
         passwords[SUDO_PASSWORD] = prompted_sudo_password[0]
     elif variable := host.get(SUDO_ENV_SETTING):
         passwords.pop(SUDO_PASSWORD, None)
-        if password := os.environ.get(str(variable)):
+        if password := os.environ.get(str(variable).strip()):
             passwords[SUDO_PASSWORD] = password
     return passwords
 

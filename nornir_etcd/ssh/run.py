@@ -228,7 +228,7 @@ def _find_launcher(host: Host, config: Config, transport: Transport) -> sudo.Lau
     user = transport.get_username() or "the user"
     if user == "root":
         return sudo.LOGIN_USER_LAUNCHER
-    variable = host.get(sudo.SUDO_ENV_SETTING)
+    variable = str(host.get(sudo.SUDO_ENV_SETTING) or "").strip()
     password = (merged_options(host).extras or {}).get(SUDO_PASSWORD)
     withheld = withheld_remedy(host, config, SUDO_PASSWORD)
     script = sudo.PASSWORD_PROBE_SCRIPT if password else sudo.PROBE_SCRIPT

@@ -82,7 +82,9 @@ def test_the_backup_of_a_rotation_brings_its_key_back(fresh_lab: Lab, tmp_path: 
     assert finding["remedy"] == Mentions(f"backup {saved} has it", "`nornir-etcd certs`")
     renewed = succeed(workspace, "certs", *DUE)
     assert actions(renewed)[:3] == ["restore-cas", "issue-client", "issue-certificate"]
-    succeed(workspace, "certs", "renew", "--force")
+    shutil.rmtree(folder(workspace))
+    later = ("--set", "etcd_cert_days=700", "--set", "etcd_renew_days=600")
+    assert "issue-certificate" in actions(succeed(workspace, "nightly", "--without", "prove", *later))
 
 
 def test_a_key_that_kubernetes_keeps_on_a_host_is_named(fresh_lab: Lab, tmp_path: Path) -> None:

@@ -137,7 +137,7 @@ def test_certificates_that_are_due_wait_for_the_new_ca(tmp_path):
 
 
 @pytest.mark.parametrize("lost", ["", "**/ca-key.pem"])
-@pytest.mark.parametrize("words", ["certs renew --force", "certs rotate-ca --force", "nightly --without prove"])
+@pytest.mark.parametrize("words", ["certs", "certs renew --force", "certs rotate-ca --force"])
 def test_a_command_that_has_to_sign_takes_the_key_from_a_backup(tmp_path, lost, words):
     with Harness(tmp_path) as harness:
         nornir_etcd.backup(harness.nr)
