@@ -27,6 +27,7 @@ from nornir_etcd.model.backup_order import MAX_CLOCK_SKEW, in_saved_order, is_in
 from nornir_etcd.model.lineage import BackupHistory, ClusterStartRecord, NewestBackups
 from nornir_etcd.model.night import NightRecord
 from nornir_etcd.settings.problems import short_repr
+from nornir_etcd.unknown import Maybe, Unknown
 
 KEY_SEARCH_SECONDS = 2.5
 """How long `verify` looks through older backups for the CAs' keys: half of the time that it waits for a folder."""
@@ -218,10 +219,13 @@ def _without_future_backups(complete: tuple[Backup, ...]) -> tuple[Backup, ...]:
     return tuple(backup for backup in complete if not is_in_future(backup.time, now)) or complete[:1]
 
 
-def read_newest_backups(store: Store, cluster: str, peer_urls: Iterable[str] = ()) -> NewestBackups:
+def read_newest_backups(
+    store: Store, cluster: str, peer_urls: Iterable[str] = (), *, finds_keys: bool = True
+) -> NewestBackups:
     """Return the time of a cluster's newest backup, its newest test restore and its backup history.
 
-    This lists one folder and reads a few small files. For the arguments, see `read_backup_history`.
+    This lists one folder and reads a few small files. With `finds_keys`, it also reads older manifests if the newest
+    backup lacks the CA's key. For the other arguments, see `read_backup_history`.
 
     Raises:
         BackupError: the store does not work.
@@ -246,7 +250,11 @@ def read_newest_backups(store: Store, cluster: str, peer_urls: Iterable[str] = (
             ages = ages._replace(failed=(backup, result))
     with suppress(BackupError):  # `backup check` reports a damaged manifest
         ages = ages._replace(history=_read_history(store, cluster, names, peer_urls))
-        ages = ages._replace(with_keys=_read_backups_with_keys(store, stored, names, ages.history))
+    if finds_keys and stored:
+        try:
+            ages = ages._replace(with_keys=_read_backups_with_keys(store, stored, names, ages.history))
+        except BackupError as error:  # An account may only be able to list the files.
+            ages = ages._replace(with_keys=Unknown(str(error)))
     for manifest in ages.history.manifests[-1:]:
         if manifest.backup in complete[-1:] and manifest.archive:
             ages = ages._replace(path=manifest.path_in(store.place), size=manifest.archive.size, lacks=manifest.lacks)
@@ -256,8 +264,8 @@ def read_newest_backups(store: Store, cluster: str, peer_urls: Iterable[str] = (
 
 def _read_backups_with_keys(
     store: Store, backups: Sequence[Backup], names: Collection[str], history: BackupHistory
-) -> tuple[BackupManifest, ...] | None:
-    """Return the sound backups with a CA's key, back to one that has all that it needs; None if that takes too long.
+) -> Maybe[tuple[BackupManifest, ...]]:
+    """Return the sound backups with a CA's key, back to one that has all that it needs. Unknown if that takes long.
 
     That one is usually the newest, whose manifest is in `history`.
     """
@@ -266,7 +274,7 @@ def _read_backups_with_keys(
     with_keys = []
     for backup in reversed(backups):
         if time.monotonic() > deadline:
-            return None
+            return Unknown(f"{store.place} is too slow to read the manifests of all backups")
         for manifest in already_read.get(backup) or read_sound_manifests(store, [backup]):
             has_failed = f"{backup.id}.failed" in names and is_damaged(read_test_restores(store, backup, names))
             if has_any_ca_key(manifest) and not has_failed:

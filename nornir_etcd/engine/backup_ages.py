@@ -78,20 +78,23 @@ class StorePool:
 
 
 def start_reading_backups(
-    cluster: Cluster, stores: StorePool | None = None, *, needed: bool = False
+    cluster: Cluster, stores: StorePool | None = None, *, needed: bool = False, finds_keys: bool = False
 ) -> Callable[[], Maybe[NewestBackups] | None]:
     """Start reading the cluster's newest backups in a thread. Return a function that waits for the result.
 
     If the store is a folder that this user may not read, the result is None, because such a user only verifies. With
-    `needed`, the result is `Unknown` in that case.
+    `needed`, the result is `Unknown` in that case. Older backups with the CA's key are only looked for with
+    `finds_keys`, or if the settings expect that key in backups.
     """
     settings = cluster.members[0].settings
+    finds_keys = finds_keys or settings.etcd_backup_content == "all"
+    peer_urls = [member.peer_url for member in cluster.members]
     answers: SimpleQueue[Maybe[NewestBackups] | None] = SimpleQueue()
 
     def read() -> Maybe[NewestBackups] | None:
         try:
             with (stores or StorePool()).lent(settings, cluster.name) as store:
-                return read_newest_backups(store, cluster.name, (member.peer_url for member in cluster.members))
+                return read_newest_backups(store, cluster.name, peer_urls, finds_keys=finds_keys)
         except BackupError as error:
             return None if isinstance(error.__cause__, PermissionError) and not needed else Unknown(str(error))
 

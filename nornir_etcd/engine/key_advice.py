@@ -10,7 +10,7 @@ from nornir_etcd.engine.backup_ages import start_reading_backups
 from nornir_etcd.engine.situation import Situation
 from nornir_etcd.exceptions import NornirEtcdError
 from nornir_etcd.model.backup_keys import has_ca_key
-from nornir_etcd.model.backup_manifest import Ca
+from nornir_etcd.model.backup_manifest import BackupManifest, Ca
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.lineage import NewestBackups
 from nornir_etcd.model.refusal import Refusal
@@ -27,6 +27,7 @@ from nornir_etcd.plan.key_sources import (
 )
 from nornir_etcd.report.model import Finding
 from nornir_etcd.signers.store import shared_path, store_of
+from nornir_etcd.unknown import Unknown
 from nornir_etcd.util import textfile
 
 _CONTINUE = "run `nornir-etcd certs rotate-ca`, which continues to the new CA"
@@ -40,8 +41,7 @@ def read_key_sources(situation: Situation) -> KeySources:
     cluster = situation.cluster
     stored = store_of(cluster).read()
     name = names_by_key(stored).get(ca.key_id)
-    backups = situation.backups or start_reading_backups(cluster, situation.run.stores)()
-    manifests = backups.with_keys if isinstance(backups, NewestBackups) else None
+    manifests = read_backups_with_keys(situation)
     usable = (manifests or ()) if may_take_keys(situation.state) else ()
     return KeySources(
         ca,
@@ -51,6 +51,16 @@ def read_key_sources(situation: Situation) -> KeySources:
         backup=next((manifest for manifest in usable if has_ca_key(manifest, ca)), None),
         has_read_backups=manifests is not None,
     )
+
+
+def read_backups_with_keys(situation: Situation) -> tuple[BackupManifest, ...] | None:
+    """Return the newest backups that have the key of a CA; None if the store cannot be searched."""
+    backups = situation.backups
+    if backups is None or (isinstance(backups, NewestBackups) and backups.with_keys is None):
+        backups = start_reading_backups(situation.cluster, situation.run.stores, finds_keys=True)()
+    if not isinstance(backups, NewestBackups) or isinstance(backups.with_keys, Unknown):
+        return None
+    return backups.with_keys or ()
 
 
 def _shared_file_with_key(cluster: Cluster, ca: Ca) -> Path | None:

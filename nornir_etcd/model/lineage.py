@@ -42,6 +42,7 @@ from nornir_etcd.model.backup_manifest import (
 )
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.night import NightRecord
+from nornir_etcd.unknown import Maybe
 
 if TYPE_CHECKING:
     from nornir_etcd.model.state import ClusterState
@@ -208,7 +209,7 @@ class NewestBackups(NamedTuple):
         night: the store's record of the last run of `nightly`.
         lacks: what the newest backup lacks, as in its manifest.
         taint: the mark of the newest backup, if it may have wrong data.
-        with_keys: the newest sound backups that have the key of a CA; None if they were not looked for, or not in time.
+        with_keys: the newest sound backups that have the key of a CA; None if they were not looked for.
     """
 
     begun: datetime | None = None
@@ -221,7 +222,7 @@ class NewestBackups(NamedTuple):
     night: NightRecord | None = None
     lacks: tuple[str, ...] = ()
     taint: Taint | None = None
-    with_keys: tuple[BackupManifest, ...] | None = None
+    with_keys: Maybe[tuple[BackupManifest, ...]] | None = None
 
 
 def break_reason(previous: BackupManifest, present: CurrentData) -> str:

@@ -21,6 +21,7 @@ from nornir_etcd.unknown import Unknown
 DEFAULT_STORE = Settings.model_fields["etcd_backup_store"].default
 SETTINGS = ("etcd_backup_warning_hours", "etcd_backup_store")
 NEW_BACKUP = "run `nornir-etcd backup create`, and check the log of the scheduled backup"
+SAVE_KEYS = "run `nornir-etcd backup create` in the copy of the workspace that has the key"
 NO_DATA_CODES = frozenset({"cluster.quorum", "member.data", "container.down", "manifest.drift", "cert.placed"})
 """The codes of the findings whose remedy would build a new, empty cluster if no host has data."""
 TEST_CODE = "backup.proven"
@@ -129,7 +130,8 @@ def _check_keys(check: Check) -> Findings:
     """Does a backup have the private key of the CA that etcd uses?
 
     It does not apply if there are no backups, if `etcd_backup_content` declines these keys, or if neither the workspace
-    nor a host of an adopted cluster has the key.
+    nor a host of an adopted cluster has the key. Without a quorum, or while a command is unfinished, it only runs if
+    you select it.
 
     Cause: The backups come from a copy of the workspace that lacks the key, or the CA was replaced after the last one,
     or there is no key to encrypt it for. After the loss of the CA's key, a restore would lock out every client.
@@ -137,25 +139,26 @@ def _check_keys(check: Check) -> Findings:
     Remedy: Run `nornir-etcd backup create` in a copy of the workspace that has the key.
     """
     newest = check.facts.backups
-    if newest is None or isinstance(newest, Unknown) or newest.begun is None or not _expected_cas(check):
+    if newest is None or isinstance(newest, Unknown) or newest.with_keys is None or not (cas := _expected_cas(check)):
         return ()
-    remedy = "run `nornir-etcd backup create`"
-    if NO_KEY in newest.lacks:
-        remedy = f"run `nornir-etcd init . --yes`, which creates a key to encrypt it for; then {remedy}"
-    if not _can_save_ca_key(check):
-        remedy += " in the copy of the workspace that has the key"
-    if newest.with_keys is None:
-        return check.unknown("the store is too slow to find a backup with the key of etcd's CA", remedy)
+    if isinstance(newest.with_keys, Unknown) and not check.facts.has_selection:
+        return check.advice(f"it is not known whether a backup has the CA's key: {newest.with_keys.reason}", SAVE_KEYS)
+    with_keys = check.require(newest.with_keys)
     if missing := _cas_without_backup(check, newest):
+        remedy = "run `nornir-etcd backup create`" if _can_save_ca_key(check) else SAVE_KEYS
+        if NO_KEY in newest.lacks:
+            remedy = f"run `nornir-etcd init . --yes`, which creates a key to encrypt it for; then {remedy}"
         names = " and ".join(repr(ca.subject) for ca in missing)
         return check.warning(f"no backup has the private key of the CA {names}", remedy)
-    holder = next(manifest for manifest in newest.with_keys if has_ca_key(manifest, _expected_cas(check)[0]))
+    holder = next(manifest for manifest in with_keys if has_ca_key(manifest, cas[0]))
     return check.ok(f"backup {holder.backup.id} has the private key of etcd's CA", backup=holder.backup.id)
 
 
 def _expected_cas(check: Check) -> tuple[Ca, ...]:
-    """Return the CAs whose keys a backup should have."""
+    """Return the CAs whose keys a backup should have; none while a repair or an unfinished command comes first."""
     state = check.state
+    if (state.member_list is None or check.facts.unfinished) and not check.facts.has_selection:
+        return ()
     is_expected = state.cluster.managed or _can_save_ca_key(check)
     if not is_expected or state.members[0].settings.etcd_backup_content != "all":
         return ()
@@ -169,7 +172,7 @@ def _can_save_ca_key(check: Check) -> bool:
 
 
 def _cas_without_backup(check: Check, newest: NewestBackups) -> list[Ca]:
-    if newest.with_keys is None:
+    if newest.with_keys is None or isinstance(newest.with_keys, Unknown):
         return []
     return [ca for ca in _expected_cas(check) if not any(has_ca_key(manifest, ca) for manifest in newest.with_keys)]
 

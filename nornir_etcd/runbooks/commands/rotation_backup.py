@@ -8,11 +8,10 @@ from contextlib import suppress
 from dataclasses import replace
 
 from nornir_etcd.apply.data.host_files import saves_ca_keys
-from nornir_etcd.engine.backup_ages import start_reading_backups
+from nornir_etcd.engine.key_advice import read_backups_with_keys
 from nornir_etcd.engine.situation import ClusterProgress, Situation
 from nornir_etcd.model.backup_keys import has_ca_key
 from nornir_etcd.model.backup_manifest import NO_KEY
-from nornir_etcd.model.lineage import NewestBackups
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.saved_cas import used_cas
 from nornir_etcd.report.model import StepStatus
@@ -27,8 +26,7 @@ def is_backup_due(situation: Situation) -> bool:
     cluster = situation.cluster
     if not situation.content.awaits_backup or not saves_ca_keys(cluster.members[0].settings):
         return False
-    backups = start_reading_backups(cluster, situation.run.stores)()
-    manifests = backups.with_keys or () if isinstance(backups, NewestBackups) else ()
+    manifests = read_backups_with_keys(situation) or ()
     cas = used_cas(situation.state)
     return not any(cas and manifest.cas == cas and has_ca_key(manifest, cas[0]) for manifest in manifests)
 

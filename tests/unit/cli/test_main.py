@@ -109,7 +109,7 @@ def closed_port() -> Iterator[int]:
 
 
 BAD_FILES = {
-    "empty hosts": ("hosts.yaml", b"", Mentions("inventory:", "group etcd", "no hosts")),
+    "empty hosts": ("hosts.yaml", b"", Mentions("the inventory has no hosts;", "hosts.yaml", "`groups: [etcd]`")),
     "broken hosts": ("hosts.yaml", b"node-1: [\n", Mentions("hosts.yaml: line 2, column 1: not valid YAML: ")),
     "binary hosts": (
         "hosts.yaml",

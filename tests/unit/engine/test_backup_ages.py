@@ -45,7 +45,7 @@ def test_the_newest_backup_and_the_newest_proven_one_are_found(cluster: Cluster)
         if hours == 20:
             save_test_restore_result(store, backup, proof)
     found = start_reading_backups(cluster)()
-    assert found == NewestBackups(NOW - timedelta(hours=10), proof)
+    assert found == NewestBackups(NOW - timedelta(hours=10), proof, with_keys=())
     report = backup_report(found)
     assert report is not None
     assert backup_line(report, NOW) == Mentions("saved 10.0 h", "6.0 h ago", "41.0 s")

@@ -238,6 +238,7 @@ def test_a_valid_certificate_stays_and_an_outdated_ca_changes_nothing(start, tmp
     assert certificate(harness, "master-1") == renewed
     workspace.succeed("certs_rotate_ca", force=True, clients_trust_new=True, clients_use_new=True)
     go_back()
+    shutil.rmtree(workspace.folder / "backups")  # Otherwise, the renewal would take the new CA from there.
     refused = workspace.run("certs_renew", force=True)
     assert (refused.refused, refused.cluster["plan"]) == ({"ca.outdated"}, [])
 

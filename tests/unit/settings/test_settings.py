@@ -472,6 +472,7 @@ RIGHT = {
 
 
 RIGHT |= {("etcd_metrics_window", None), ("etcd_metrics_address", None), ("etcd_shared_ca_dir", None)}
+RIGHT |= {("etcd_ca", None)}
 WRONG = (None, True, [], {}, ["a"], {"a": "b"}, 0, -5, 1.5, 10**5000, "a\x00b", b"x", {1, 2})
 
 
