@@ -22,6 +22,7 @@ FIXED_VALUES = {
     r"\b3\.\d\.\d+\b": "3.x.y",  # The lab has the releases that Debian ships.
     r"\b\d+(?= ok\b| checks need)": "100",  # Some checks only report a while after a member's start.
     r"(?<=began right after )[a-z-]+": "restore",  # The test moves the leader afterwards only if it must.
+    r"(?<=the login key )\S+": "/root/.ssh/id_ed25519",
     r"(?<=revision )\d+": "7",
     r"(?<=  )(?:leader|follower)(?=  )": "(role)",
 }

@@ -40,6 +40,8 @@ def test_it_does_what_is_due_in_order_and_changes_an_unwell_cluster_only_to_heal
     fresh_lab: Lab, tmp_path: Path
 ) -> None:
     workspace = deployed(fresh_lab, tmp_path, **NIGHTLY_QUOTA)
+    _, hole = workspace.run("nightly", *MAIL).out.splitlines()  # A hole in the lab's release is mailed once.
+    assert hole == Mentions("advice for example", "security hole")
     silent = workspace.run("nightly", *MAIL)
     assert (silent.code, silent.out + silent.err, actions(silent)) == (0, "", SAVED)
     assert (silent.cluster["outcome"], len(silent.findings("backup.proven", "ok"))) == ("unchanged", 1)

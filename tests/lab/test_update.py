@@ -118,7 +118,12 @@ def test_its_cluster_programs_reports_and_backup_work_after_the_update(
     assert user.type("python own.py", workspace) == printed == "[True, True, True]\n"
     user.type("nornir-etcd verify --output after.json", workspace)
     assert "3 of 3 members healthy" in user.type("nornir-etcd report show before.json", workspace)
-    user.type("nornir-etcd report diff before.json after.json", workspace)
+    if commit == FIRST or earlier >= Version("0.4.0"):
+        user.type("nornir-etcd report diff before.json after.json", workspace)
+    else:  # Their backups have only the database.
+        new, counts = user.type("! nornir-etcd report diff before.json after.json", workspace).splitlines()
+        assert new.startswith("new: example backup.keys: - → warning")
+        assert counts == "0 worse · 1 new · 0 better · 0 gone · 0 changed"
     assert "nothing changed" in user.type("nornir-etcd deploy", workspace)
 
     user.play(pages.sections("how-to/update.md")[""], workspace)
