@@ -98,8 +98,9 @@ def test_the_old_workspace_restores_tokens_and_secrets_and_kubeadm_keeps_them(pl
     assert {name: (former / name).read_bytes() for name in old} == old
     files = b"".join(path.read_bytes() for path in plane.workspace.directory.rglob("*") if path.is_file())
     assert key_of("key1") not in planned.out + restored.out + restored.err + files.decode(errors="replace")
-    assert wrong(plane.run("verify")) == set()
+    assert wrong(plane.run("verify")) == {"backup.keys"}, "kubeadm has made a new CA"
     plane.run("backup", "create")
+    assert wrong(plane.run("verify")) == set()
 
     control_plane.run_kubeadm(plane.lab.node(HOST), f"upgrade apply {plane.lab.kubernetes_version} --yes {IGNORED}")
     assert plane.flags(HOST, "kube-apiserver")["encryption-provider-config"] == f"{PKI}/encryption-config.yaml"
