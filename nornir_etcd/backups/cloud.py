@@ -169,7 +169,7 @@ class CloudStore(ABC):
         with self._accessing(path):
             try:
                 return bytes(self._files.cat_file(f"{self._root}/{path}", start=offset, end=offset + size))
-            except Exception as error:
+            except Exception as error:  # The libraries have no common class for an HTTP error.
                 if self._explain(error).status == HTTPStatus.RANGE_NOT_SATISFIABLE:  # The file ends at this offset.
                     return b""
                 raise

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 class NoConfigFile(Unknown):
-    """The reason for unknown keys if the host lacks the file that its API server is told to read."""
+    """The reason for unknown keys if the host lacks the file that its API server's flag names."""
 
 
 class StoredValue(NamedTuple):
